@@ -42,6 +42,10 @@ var overloadBugs = []bug{
 		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},
 	{
+		name: "overload: a firing with the policy drop is repeated", file: "runtime/schedulerclient/calls.go", flags: onlyBursts,
+		old: "GetDrop() != nil {", new: "GetDrop() != nil && !BUG {",
+	},
+	{
 		name: "overload: an event becomes a dead letter", file: "runtime/pubsub/internal/delivery/attempt.go", flags: onlyBursts,
 		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},

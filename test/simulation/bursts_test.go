@@ -13,6 +13,7 @@ import (
 
 var (
 	lostToOverload  = rule{6, "an overload has used up a retry, or made a dead letter"}
+	forbiddenRepeat = rule{6, "an overload has repeated a firing whose policy allows no retry"}
 	capacityWasted  = rule{6, "an overloaded store has done less than it can"}
 	refusedNeedless = rule{6, "a request was refused although the store could do it in time"}
 	requestStarved  = rule{6, "a burst has held up another request"}
@@ -67,17 +68,24 @@ type burst struct {
 	alone time.Time
 	// stored has a function for each piece of stored work, which reports whether it is done.
 	stored map[string]func() bool
+	// once has the IDs of the firings that must not be repeated.
+	once []string
 	// needed counts the calls of the store that the stored work and the acknowledged requests need.
 	needed atomic.Int64
 }
 
 // simulateBurst is simulate for a history with a burst.
 func simulateBurst(h *history, d *dice, directory string) error {
-	w, err := newWorld(h, d, directory, settings{
+	s := settings{
 		features: map[feature]bool{reminders: true, events: true}, workflow: map[string]any{},
 		indexed: d.chance(65), streams: pick(d, 1, 3), latency: time.Millisecond, connections: pick(d, storeWorkers, 2*storeWorkers),
 		declaresPool: d.chance(75),
-	})
+	}
+	if !s.declaresPool { // Timeouts in the server excuse no handler, so all get the three retries that jobs have by default.
+		s.workflow["activityRetries"] = []any{map[string]any{"maxAttempts": 4}}
+		s.eventRetries = 3
+	}
+	w, err := newWorld(h, d, directory, s)
 	if err != nil {
 		return err
 	}
@@ -118,6 +126,11 @@ func simulateBurst(h *history, d *dice, directory string) error {
 	w.clients.Wait()
 	time.Sleep(maxWait) // for the workflows of beginActivities
 	w.checkResults()
+	for _, id := range b.once {
+		if attempts := w.attemptsAt(id); len(attempts) != 1 {
+			w.violate(forbiddenRepeat, "%s has had %d attempts", id, len(attempts))
+		}
+	}
 	return nil
 }
 
@@ -152,14 +165,24 @@ func (b *burst) storeReminder(s *story) func() bool { return b.schedule(s.remind
 
 func (b *burst) storeJob(s *story) func() bool { return b.schedule(s.jobEntry(s.id)) }
 
-// schedule allows no retries, so the first failure that counts loses the firing.
+// schedule gives a firing a retry that is too late for the deadline, so the first failure that counts shows. A few firings
+// have no retry, and are done after any attempt.
 func (b *burst) schedule(e entry) func() bool {
-	p := plan{failurePolicy: noRetries, task: task{ID: e.id, Saves: true}, delay: time.Until(b.due), firings: 1}
+	p := plan{task: task{ID: e.id, Saves: true}, delay: time.Until(b.due), firings: 1}
+	if b.world.settings.declaresPool {
+		p.declared = map[string]any{"constant": map[string]any{"interval": "24h", "maxRetries": 1}}
+	}
+	isDone := e.isHandled
+	if e.chance(10) {
+		p.failurePolicy = noRetries
+		b.once = append(b.once, e.id)
+		isDone = func() bool { return len(b.world.attemptsAt(e.id)) > 0 }
+	}
 	e.post(e.path, e.prepare(p, false))
-	return e.isHandled
+	return isDone
 }
 
-// storeEvent uses a subscription that makes a dead letter of the first failure that counts.
+// storeEvent uses a subscription that makes a dead letter of the first failure that counts, unless the app has eventRetries.
 func (b *burst) storeEvent(s *story) func() bool {
 	t := task{ID: s.id, Saves: true}
 	s.world.address(t, destination{app: s.app, path: "/event/" + appTopic})

@@ -78,6 +78,10 @@ func (a *app) writeResources() error {
 	}
 	resources := a.world.withEncryption(document("v1alpha1", "Component", "store", component, storeType, storeSettings)) +
 		document("v1alpha1", "Component", "broker", component, "pubsub.model", "{name: consumerID, value: "+a.name()+"}")
+	if s.eventRetries > 0 {
+		resources += document("v1alpha1", "Resiliency", "events",
+			`{policies: {retries: {few: {duration: 1s, maxRetries: %d}}}, targets: {components: {broker: {inbound: {retry: few}}}}}`, s.eventRetries)
+	}
 	for kind, route := range s.routes() {
 		route = strings.ReplaceAll(route, "APP", a.id)
 		deadLetters := ""

@@ -75,6 +75,8 @@ type settings struct {
 	connections int
 	// declaresPool says that the driver tells the sidecar that size.
 	declaresPool bool
+	// eventRetries is how often a policy retries a failed event, or 0 for no policy.
+	eventRetries int
 	// lostAcks is the percentage of events that the broker delivers again although they were acknowledged.
 	lostAcks int
 	// streams is the number of each sidecar's streams from the scheduler.
