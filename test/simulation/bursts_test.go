@@ -42,8 +42,8 @@ const (
 	longBurst = 5
 	// learningTime is how long calls may time out if the driver does not declare its pool. Only timeouts reveal its size.
 	learningTime = 10 * time.Second
-	// buildUpTime comes before both learningTime and loadTime if a load of twice the capacity is alone. Its first call times
-	// out after two timeouts, and later on a replica that happens to get less than its share.
+	// buildUpTime comes before both learningTime and loadTime for a load of twice the capacity. Its first call may time
+	// out only after two timeouts, and later on a replica that happens to get less than its share.
 	buildUpTime = 15 * time.Second
 	// probeEvery is the pause between the reads of another client.
 	probeEvery = 2 * time.Second
@@ -110,7 +110,8 @@ func simulateBurst(h *history, d *dice, directory string) error {
 		b.storeWork(1)
 	case w.settings.declaresPool:
 		b.beginActivities()
-	case load == 2:
+	}
+	if load == 2 && !w.settings.declaresPool {
 		b.learned = b.learned.Add(buildUpTime)
 		lasts += buildUpTime
 	}
