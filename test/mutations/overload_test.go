@@ -42,7 +42,7 @@ var overloadBugs = []bug{
 		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},
 	{
-		name: "overload: a firing with the policy drop is repeated", file: "runtime/schedulerclient/calls.go", flags: onlyBursts,
+		name: "overload: a firing with the policy drop is repeated", file: "runtime/schedulerclient/calls.go", flags: []string{"-features=^bursts$", "-histories=120"},
 		old: "GetDrop() != nil {", new: "GetDrop() != nil && !BUG {",
 	},
 	{

@@ -166,7 +166,7 @@ func (b *burst) storeReminder(s *story) func() bool { return b.schedule(s.remind
 
 func (b *burst) storeJob(s *story) func() bool { return b.schedule(s.jobEntry(s.id)) }
 
-// schedule gives a firing a retry that is too late for the deadline, so the first failure that counts shows. A few firings
+// schedule gives a firing a retry that is too late for the deadline, so the first failure that counts shows. Some firings
 // have no retry, and are done after any attempt.
 func (b *burst) schedule(e entry) func() bool {
 	p := plan{task: task{ID: e.id, Saves: true}, delay: time.Until(b.due), firings: 1}
@@ -174,7 +174,7 @@ func (b *burst) schedule(e entry) func() bool {
 		p.declared = map[string]any{"constant": map[string]any{"interval": "24h", "maxRetries": 1}}
 	}
 	isDone := e.isHandled
-	if e.chance(10) {
+	if e.chance(30) {
 		p.failurePolicy = noRetries
 		b.once = append(b.once, e.id)
 		isDone = func() bool { return len(b.world.attemptsAt(e.id)) > 0 }
