@@ -112,6 +112,7 @@ type Block struct {
 	turns atomic.Int64
 	// cancelsMethods is set if the server that has declared the types tells a method when its request is closed.
 	cancelsMethods atomic.Bool
+	probes         probeHistory
 
 	// declared has the types that the app has declared most recently, also while they are not hosted.
 	declared atomic.Pointer[map[string]*declaration]
@@ -153,7 +154,6 @@ func New(o Options) *Block {
 		configTried: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 		unknownType: make(chan chan struct{}), refused: make(chan time.Time, 1),
 	}
-	b.store.SetAppIsNew(o.App.StartedAfterSidecar)
 	b.use = sync.OnceFunc(func() { close(b.used) })
 	b.declared.Store(new(map[string]*declaration))
 	if o.DialPlacement == nil {
@@ -169,8 +169,7 @@ func New(o Options) *Block {
 	})
 	b.host = host.New(host.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Placement: refreshingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
-		Authorize: b.authorize, ForgetsOutlived: b.forgetsOutlived, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
-		AllowsRetry: b.allowsRetry,
+		Authorize: b.authorize, AllowsRetry: b.allowsRetry, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	o.Work.AddSource(b.load)
 	o.Symptoms.AddSource(b.host.Symptoms)

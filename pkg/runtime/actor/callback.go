@@ -36,6 +36,8 @@ type callbacks interface {
 	// fire delivers a reminder or timer. cancel says that the actor wants no more firings of it.
 	fire(ctx context.Context, actor Ref, f firing, header http.Header) (cancel bool, err error)
 	deactivate(ctx context.Context, actor Ref) error
+	// reset is deactivate for an actor that the app may not have.
+	reset(ctx context.Context, actor Ref) error
 }
 
 // firing is a reminder or timer that is due.
@@ -105,18 +107,12 @@ type httpCallbacks struct {
 	host    *host.Host
 	// cancelsMethods says that the app's server tells a method when its request is closed.
 	cancelsMethods *atomic.Bool
+	probes         *probeHistory
 }
 
 // serverCancelsMethods reports whether the header of a response is from ASP.NET Core's server, whose cancellation the
 // .NET SDK passes to methods as their CancellationToken.
 func serverCancelsMethods(header http.Header) bool { return header.Get("Server") == "Kestrel" }
-
-// forgetsOutlived reports whether a type belongs to a self-hosted app on ASP.NET Core. The .NET SDK accepts the deactivation
-// of an actor that it does not have, on which other SDKs can crash.
-func (b *Block) forgetsOutlived(actorType string) bool {
-	isKestrel := b.cancelsMethods.Load()
-	return isKestrel && b.o.Replica != "" && b.declares(actorType)
-}
 
 func (h httpCallbacks) invoke(ctx context.Context, actor Ref, req *app.Request) (*app.Response, error) {
 	return h.turn(ctx, actor, req, h.cancelsMethods.Load())

@@ -255,6 +255,8 @@ func (s *eventStream) deactivate(ctx context.Context, actor Ref) error {
 	return err
 }
 
+func (s *eventStream) reset(ctx context.Context, actor Ref) error { return s.deactivate(ctx, actor) }
+
 // headerOf converts the metadata in a message. It omits the entries that HTTP cannot send.
 func headerOf(metadata map[string]string) http.Header {
 	h := make(http.Header, len(metadata)+4) // room for what the sidecar adds

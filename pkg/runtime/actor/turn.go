@@ -204,7 +204,11 @@ func (h handler) deliver(ctx context.Context, c *host.Call) error {
 // Deactivate implements host.Handler.
 func (h handler) Deactivate(ctx context.Context, actor Ref, why host.Reason) error {
 	began := h.o.Clock.Now()
-	err := h.callbacks.deactivate(h.o.Gate.Pass(ctx), actor)
+	send := h.callbacks.deactivate
+	if why == host.Stale {
+		send = h.callbacks.reset
+	}
+	err := send(h.o.Gate.Pass(ctx), actor)
 	h.noteRefusal(began, err)
 	h.metrics.deactivated(actor.Type, why, err)
 	if err != nil {

@@ -280,9 +280,4 @@ func TestAnAppThatStartsAfterItsSidecar(t *testing.T) {
 	require.NoError(t, err)
 	defer l.Close()
 	require.NoError(t, <-done)
-	require.True(t, c.StartedAfterSidecar())
-
-	next := channelTo(t, address, Options{})
-	require.NoError(t, next.WaitListening(t.Context()))
-	require.False(t, next.StartedAfterSidecar(), "the app has outlived its first sidecar")
 }

@@ -30,8 +30,6 @@ type portState struct {
 	polling chan struct{}
 	// down changes only with mu.
 	down atomic.Bool
-	// closedAtStart is set if the port has refused a connection before the app was discovered.
-	closedAtStart atomic.Bool
 
 	mu sync.Mutex
 	// closedSince is zero unless the app has listened before, and the last probe has found the port closed.
@@ -79,10 +77,10 @@ func (c *Channel) WaitListening(ctx context.Context) error {
 	return nil
 }
 
-// StartedAfterSidecar reports whether the port was found closed before the app was discovered, so that the app remembers
-// nothing from an earlier sidecar. Later refusals do not count, because Windows also refuses connections to a busy app. It
-// returns false for a nil channel, and for an app behind Options.Dial.
-func (c *Channel) StartedAfterSidecar() bool { return c != nil && c.port.closedAtStart.Load() }
+// StartedAfterSidecar returns false, which means that the app may be older than its sidecar.
+//
+// Deprecated: A closed port does not show that the app has restarted, because the port may be that of a proxy.
+func (*Channel) StartedAfterSidecar() bool { return false }
 
 // Refuses probes the app's port, and reports whether nothing listens on it. An app that is only slow to accept does not count.
 func (c *Channel) Refuses(ctx context.Context) bool { return isAway(c.probePort(ctx)) }
@@ -125,9 +123,6 @@ func (c *Channel) probePort(ctx context.Context) error {
 		check = staysOpen
 	}
 	err := c.probe(ctx, check)
-	if isRefused(err) && !c.discovered.Load() && c.options.Dial == nil {
-		c.port.closedAtStart.Store(true)
-	}
 	switch {
 	case err == nil:
 		if check != nil {

@@ -115,26 +115,6 @@ func TestAnAppWhoseNameIsGoneIsDown(t *testing.T) {
 	})
 }
 
-// The name of a container appears before its app listens. A missing name alone does not show that the app has ended.
-func TestAnAppWhoseContainerStartsAfterItsSidecar(t *testing.T) {
-	unknown := dialError(&net.DNSError{IsNotFound: true})
-	for want, results := range map[bool][]error{true: {unknown, ErrNotListening}, false: {unknown, unknown}} {
-		synctest.Test(t, func(t *testing.T) {
-			c := channelTo(t, "127.0.0.1:8080", Options{connect: func(context.Context, string, string) (net.Conn, error) {
-				if len(results) == 0 {
-					conn, _ := net.Pipe()
-					return conn, nil
-				}
-				err := results[0]
-				results = results[1:]
-				return nil, err
-			}})
-			require.NoError(t, c.WaitListening(t.Context()))
-			require.Equal(t, want, c.StartedAfterSidecar())
-		})
-	}
-}
-
 func TestAnAppAtABreakpointStaysUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := watchFakePort(t, nil, nil)

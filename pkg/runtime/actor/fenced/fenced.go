@@ -11,8 +11,6 @@ package fenced
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,18 +47,19 @@ var _ Backend = (*state.Block)(nil)
 type Store struct {
 	backend Backend
 	// self is the identity of new activations. State.Abandon replaces it.
-	self atomic.Pointer[identity]
+	self   atomic.Pointer[sidecar]
+	marker marker
 }
 
 // New returns a Store for actors that end with this process.
 func New(b Backend) *Store {
 	s := &Store{backend: b}
-	s.self.Store(new(identity))
+	s.self.Store(new(sidecar))
 	return s
 }
 
 // NewAt returns a Store for the actors of an app that can outlive its sidecar. The app's next sidecar has the same
-// address, and refuses the writes of instances that have missed those of another host.
+// address, and finds the instances that have missed the writes of another host: see State.Check.
 func NewAt(b Backend, address string) *Store { return NewFor(b, address, "") }
 
 // NewFor is NewAt for an app whose next sidecar may have another address. replica is a text that all sidecars of this
@@ -68,17 +67,25 @@ func NewAt(b Backend, address string) *Store { return NewFor(b, address, "") }
 func NewFor(b Backend, address, replica string) *Store {
 	self := sidecar{Address: address, Run: newRun()}
 	if replica != "" {
-		sum := sha256.Sum256([]byte(replica))
-		self.Replica = hex.EncodeToString(sum[:8])
+		self.Replica = shortHash(replica)
 	}
 	s := &Store{backend: b}
-	s.self.Store(&identity{sidecar: self})
+	s.self.Store(&self)
 	return s
 }
 
-// SetAppIsNew sets the function that reports whether the app is known to have started after this sidecar. Such an app has no
-// outdated instances, so it may write any key. The function must not block. Call SetAppIsNew before the other methods.
-func (s *Store) SetAppIsNew(f func() bool) { s.self.Load().appIsNew = f }
+// SetAppIsNew has no effect.
+//
+// Deprecated: Only a confirmed deactivation shows that an app has no stale instance. Call State.Reset after one.
+func (*Store) SetAppIsNew(func() bool) {}
+
+// Outlived reports whether the app may have a stale instance of an actor. It returns false if the store fails.
+//
+// Deprecated: Use State.Check, whose read also serves the claim.
+func (s *Store) Outlived(ctx context.Context, actorType, id string) bool {
+	activation := s.Activate(actorType, id, nil)
+	return activation.Check(ctx) == nil && activation.Freshness() == Stale
+}
 
 // Get reads a key without an activation. The value may be outdated at once. If the key has no value, the item's
 // Data is empty.

@@ -3,37 +3,31 @@ package fenced
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// A sidecar that is killed deactivates nothing, so its app keeps instances which the next sidecar does not know. The
-// next sidecar cannot always deactivate them as a precaution, because an SDK may crash on the deactivation of an actor which
-// it does not have. So whoever takes over a claim that was not released lists its sidecar in the owner key. A later
-// sidecar of a listed replica lets the activation write only the keys that it has read.
+// An app caches an actor's state until it deactivates the actor. So an activation releases its owner key only after the app
+// has confirmed the deactivation, and whoever takes over a key that was not released lists its sidecar there. Suppose that
+// the sidecar of replica A is killed, and B takes an actor over and changes it. A's next sidecar then finds A in the list, and
+// must make its app forget the actor before the next turn.
 
 const (
 	// maxFormer limits the sidecars that an owner key lists.
 	maxFormer = 8
-	// maxRead limits the keys that such an activation may write.
+	// maxRead limits the keys that State.read has.
 	maxRead = 10_000
 )
 
-// sidecar identifies one sidecar process.
+// sidecar identifies a run of a sidecar, which lasts until the process ends or abandons an activation.
 type sidecar struct {
 	Address string `json:"address"`
 	Run     string `json:"run"`
 	// Replica identifies the app beside the sidecar. Pods have none, and older sidecars neither write nor keep it.
 	Replica string `json:"replica,omitempty"`
-}
-
-// identity is a sidecar as it knows itself.
-type identity struct {
-	sidecar
-	// appIsNew may be nil.
-	appIsNew func() bool
 }
 
 func newRun() string { return rand.Text()[:10] }
@@ -45,60 +39,107 @@ func (s sidecar) sameApp(other sidecar) bool {
 	return s.Address == other.Address
 }
 
-// Outlived reports whether the app may have an instance from an earlier sidecar, which has missed the writes of another
-// host. It returns false if the store fails, because the writes of such an instance are checked anyway.
-func (s *Store) Outlived(ctx context.Context, actorType, id string) bool {
-	o, err := s.readOwner(ctx, actorType, id)
-	self := s.self.Load().sidecar
-	isEarlier := func(other sidecar) bool { return self.sameApp(other) && other.Run != self.Run }
-	return err == nil && o.Host != self && slices.ContainsFunc(o.Former, isEarlier)
+// Freshness says what an activation knows about the instance that the app may have kept from an earlier one.
+type Freshness uint32
+
+// The values of Freshness.
+const (
+	// Fresh means that the app has no instance which has missed a write, as far as the Store knows.
+	Fresh Freshness = iota
+	// Unknown means that Check has not been able to read the owner key.
+	Unknown
+	// Stale means that the app may have such an instance. Transactions fail until Reset.
+	Stale
+	// wasReset is Fresh, although the owner key may still list the replica.
+	wasReset
+)
+
+// Freshness returns what Check or the claim has found. It does not block.
+func (s *State) Freshness() Freshness {
+	if f := Freshness(s.freshness.Load()); f != wasReset {
+		return f
+	}
+	return Fresh
 }
 
-// Abandon replaces Release if the app may still have the instance, because the deactivation could not be sent. As after a
-// kill, the owner key stays, and later activations count as those of the app's next sidecar. Abandon does not block.
+// Check reads the owner key to find the Freshness, which is Unknown after an error. Call it before the other methods, and
+// again while the Freshness is Unknown. The claim uses its result, so an activation that uses state needs no further read.
+func (s *State) Check(ctx context.Context) error {
+	s.freshness.CompareAndSwap(uint32(Fresh), uint32(Unknown))
+	return s.locked(ctx, func(ctx context.Context) error {
+		if s.Freshness() != Unknown {
+			return nil
+		}
+		o, err := s.readOwner(ctx)
+		if err != nil {
+			return err
+		}
+		s.checked = &o
+		s.judge(o)
+		s.store.noteCheck(ctx)
+		return nil
+	})
+}
+
+// Reset records that the app has forgotten the actor. The next claim or write takes the replica off the owner key's list.
+// Reset does not block.
+func (s *State) Reset() { s.freshness.Store(uint32(wasReset)) }
+
+// Abandon replaces Release if the app has not confirmed the deactivation. As after a kill, the owner key stays, and later
+// activations belong to a new run. Abandon does not block.
 func (s *State) Abandon() {
-	next := s.self.sidecar
-	if next == (sidecar{}) { // the actors end with this process
+	if !s.store.hasIdentity() || !s.outstanding.Load() {
 		return
 	}
+	s.store.marker.suspect.Store(true)
+	next := *s.self
 	next.Run = newRun()
-	s.store.self.CompareAndSwap(s.self, &identity{sidecar: next})
+	s.store.self.CompareAndSwap(s.self, &next)
+}
+
+// judge sets the Freshness from an owner key that the activation has not written. s must be locked.
+func (s *State) judge(o owner) {
+	isEarlierRun := func(other sidecar) bool { return other.sameApp(*s.self) && other.Run != s.self.Run }
+	if s.hasForgotten(o) || !slices.ContainsFunc(o.Former, isEarlierRun) {
+		s.freshness.CompareAndSwap(uint32(Unknown), uint32(Fresh))
+		return
+	}
+	s.store.marker.suspect.Store(true)
+	if wasUnchecked := s.freshness.Swap(uint32(Stale)) == uint32(Fresh); wasUnchecked && s.checked == nil {
+		s.read = make(map[string]bool)
+	}
+}
+
+// hasForgotten reports whether the app has confirmed a deactivation since the owner key o has listed its replica.
+func (s *State) hasForgotten(o owner) bool {
+	awaitsRelease := o.Host == *s.self && o.Token != s.token.String() // an abandoned activation would have ended the run
+	return awaitsRelease || s.freshness.Load() == uint32(wasReset)
 }
 
 // formerAfter returns the list of the owner key with which the activation replaces o.
 func (s *State) formerAfter(o owner) []sidecar {
-	self, former := s.self.sidecar, slices.Clone(o.Former)
-	switch {
-	case o.Host == sidecar{}:
-	case o.Host == self && o.Token != s.token.String(): // the app has got its deactivation
-		former = slices.DeleteFunc(former, self.sameApp)
-	case !o.Host.sameApp(self):
+	self, former := *s.self, slices.Clone(o.Former)
+	if o.Host != (sidecar{}) && !o.Host.sameApp(self) {
 		former = append(slices.DeleteFunc(former, o.Host.sameApp), o.Host)
 	}
-	if isNew := s.self.appIsNew; isNew != nil && isNew() {
+	if s.hasForgotten(o) {
 		former = slices.DeleteFunc(former, self.sameApp)
 	}
 	former = slices.DeleteFunc(former, func(other sidecar) bool { return other.Run == self.Run })
 	return former[max(len(former)-maxFormer, 0):]
 }
 
-// claimed begins the ownership. before is the owner key that the claim has replaced.
-func (s *State) claimed(before owner) {
-	if s.phase == unclaimed && slices.ContainsFunc(s.formerAfter(before), s.self.sameApp) {
-		s.read = make(map[string]bool)
-	}
-	s.phase = owning
-	s.unfinished = before.Journal != ""
-}
-
-// checkRead returns an error if an instance that may be outdated writes a key which it has not read.
-func (s *State) checkRead(operations []state.Operation) error {
-	if s.read == nil {
+// checkFresh returns an error if the operations may come from a stale instance. s must be locked.
+func (s *State) checkFresh(operations []state.Operation) error {
+	if s.Freshness() != Stale {
 		return nil
+	}
+	if s.read == nil {
+		return errors.New("the app may have cached its state before another replica changed it")
 	}
 	for i := range operations {
 		if key := operations[i].Key; !s.read[key] {
-			return fmt.Errorf("the app may remember the key %.100q from before the restart of its sidecar", key)
+			return fmt.Errorf("the app may have cached the key %.100q before another replica changed it", key)
 		}
 	}
 	return nil

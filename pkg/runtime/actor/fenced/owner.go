@@ -27,7 +27,7 @@ type owner struct {
 	Write uint32 `json:"write"`
 	// Host is the sidecar of the activation.
 	Host sidecar `json:"host,omitzero"`
-	// Former lists the sidecars whose apps may have an outdated instance.
+	// Former lists the sidecars whose apps have not confirmed a deactivation, and so may have a stale instance.
 	Former []sidecar `json:"former,omitempty"`
 	// Journal is the key with a transaction that is committed, but may not have reached all its keys.
 	Journal keyName `json:"journal,omitempty"`
@@ -74,7 +74,7 @@ func (s *Store) readOwner(ctx context.Context, actorType, id string) (owner, err
 // is still as it was read.
 func (s *State) write(ctx context.Context, read owner, journal string, operations []state.Operation) error {
 	s.writes++
-	next := owner{Token: s.token.String(), Write: s.writes, Host: s.self.sidecar, Former: s.formerAfter(read), Journal: keyName(journal)}
+	next := owner{Token: s.token.String(), Write: s.writes, Host: *s.self, Former: s.formerAfter(read), Journal: keyName(journal)}
 	return s.replace(ctx, read, next, operations)
 }
 

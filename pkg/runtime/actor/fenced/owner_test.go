@@ -102,11 +102,11 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 		require.NoError(t, s.Release(t.Context()))
 		requireNoOwnerKey(t, b)
 	})
-	t.Run("an app that has restarted too can write", func(t *testing.T) {
+	t.Run("an app that has been reset can write", func(t *testing.T) {
 		b, _ := moved(t)
 		restarted := fenced.NewAt(b, "first")
-		restarted.SetAppIsNew(func() bool { return true })
 		s := restarted.Activate("cart", "1", placed)
+		s.Reset()
 		require.NoError(t, set(t, s, "3"))
 		require.NoError(t, s.Release(t.Context()))
 		requireNoOwnerKey(t, b)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 
@@ -19,16 +20,23 @@ const claimAttempts = 10
 // State is the state of an actor for one activation. It is safe for concurrent use.
 type State struct {
 	store         *Store
-	self          *identity
+	self          *sidecar
 	actorType, id string
 	mayClaim      func() error
 	token         uuid.UUID
+	freshness     atomic.Uint32 // a Freshness
+	// outstanding is set from the first attempt to claim until the release.
+	outstanding atomic.Bool
 
 	mu sync.Mutex
 	// busy exists during a claim or a write, and is closed at its end. Whoever has made it may use the
 	// following fields.
-	busy     chan struct{}
-	read     map[string]bool   // the keys that were read, if the app may have an outdated instance; otherwise nil
+	busy chan struct{}
+	// checked is the owner key that Check has read, until the claim.
+	checked *owner
+	// read is nil unless the claim has found a listing that no marker has announced. Older sidecars write those even at a
+	// healthy move, so the running turn may write the keys that it has read again, which are these.
+	read     map[string]bool
 	slots    map[string]*State // by the suffix of their owner keys
 	prefixes map[string]bool   // those that takePrefixes has taken
 	writes   uint32
@@ -67,6 +75,9 @@ func (s *State) Get(ctx context.Context, key string) (state.Item, error) {
 	}
 	return s.store.backend.GetActorKey(ctx, s.actorType, s.id, key)
 }
+
+// Claim claims the actor at once. Otherwise the first Get or Transact does.
+func (s *State) Claim(ctx context.Context) error { return s.locked(ctx, s.own) }
 
 // ownKey claims the actor, and the prefixes and the hash slot of a key, before that key is read.
 func (s *State) ownKey(ctx context.Context, key string) error {
@@ -112,7 +123,7 @@ func (s *State) TransactIf(ctx context.Context, operations []state.Operation, cu
 		if errors.Is(outdated, ErrLost) {
 			return outdated
 		}
-		if err := errors.Join(outdated, s.checkRead(operations)); err != nil {
+		if err := errors.Join(outdated, s.checkFresh(operations)); err != nil {
 			s.phase = lost
 			return fmt.Errorf("%w: %w", s.errLost(), err)
 		}
@@ -152,9 +163,9 @@ func (s *State) commit(ctx context.Context, journal string, operations []state.O
 	return nil
 }
 
-// Release ends the activation, and deletes its owner key. The key stays, without a token, if it lists other sidecars
-// or names a journal. It also stays in a store whose ETags begin again after a delete, because the outdated ETag of a
-// paused host could match there later.
+// Release ends an activation whose deactivation the app has confirmed, and deletes its owner key. The key stays, without a
+// token, if it lists other sidecars or names a journal. It also stays in a store whose ETags begin again after a delete,
+// because the outdated ETag of a paused host could match there later.
 func (s *State) Release(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context) error {
 		if s.unfinished {
@@ -162,6 +173,7 @@ func (s *State) Release(ctx context.Context) error {
 		}
 		s.phase = lost
 		if s.writes == 0 {
+			s.setOutstanding(false)
 			return nil
 		}
 		if err := s.releaseSlots(ctx); err != nil {
@@ -175,13 +187,22 @@ func (s *State) Release(ctx context.Context) error {
 		if err != nil || !s.has(o) {
 			return err
 		}
-		rest := owner{Former: slices.DeleteFunc(o.Former, s.self.sameApp), Journal: o.Journal}
-		if len(rest.Former) > 0 || rest.Journal != "" || store.Unique == nil {
-			return s.replace(ctx, o, rest, nil)
+		if err := s.vacate(ctx, store, o); err != nil {
+			return err
 		}
-		last := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: OwnerKey, Condition: state.Condition{ETag: o.etag}}}
-		return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, []state.Operation{last})
+		s.setOutstanding(false)
+		return nil
 	})
+}
+
+// vacate removes the activation and its replica from its owner key o.
+func (s *State) vacate(ctx context.Context, store state.ActorStore, o owner) error {
+	rest := owner{Former: slices.DeleteFunc(o.Former, s.self.sameApp), Journal: o.Journal}
+	if len(rest.Former) > 0 || rest.Journal != "" || store.Unique == nil {
+		return s.replace(ctx, o, rest, nil)
+	}
+	last := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: OwnerKey, Condition: state.Condition{ETag: o.etag}}}
+	return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, []state.Operation{last})
 }
 
 // locked calls f when no other claim or write runs. A permanent channel as the lock would take a quarter of an idle
@@ -225,6 +246,7 @@ func (s *State) settle(ctx context.Context) error {
 	case lost:
 		return s.errLost()
 	}
+	s.setOutstanding(true) // before mayClaim, so that an Abandon either sees it or prevents the claim
 	before, err := s.readForClaim(ctx)
 	if err != nil {
 		return err
@@ -236,7 +258,7 @@ func (s *State) settle(ctx context.Context) error {
 		}
 		failure := s.write(ctx, before, string(before.Journal), nil)
 		if failure == nil {
-			s.claimed(before)
+			s.claimed(ctx, before)
 			return nil
 		}
 		// Not all drivers report a failed condition as such, so the owner key is read to find out.
@@ -245,7 +267,7 @@ func (s *State) settle(ctx context.Context) error {
 		case err != nil:
 			return err
 		case s.wrote(after):
-			s.claimed(before)
+			s.claimed(ctx, before)
 			return nil
 		case after.etag == before.etag || attempt == claimAttempts:
 			return fmt.Errorf("claim the actor %s/%s: %w", s.actorType, s.id, failure)
@@ -254,10 +276,35 @@ func (s *State) settle(ctx context.Context) error {
 	}
 }
 
+// claimed begins the ownership. before is the owner key that the claim has replaced.
+func (s *State) claimed(ctx context.Context, before owner) {
+	if s.phase == unclaimed {
+		s.judge(before)
+		s.store.setMarker(ctx)
+	}
+	s.phase = owning
+	s.checked = nil
+	s.unfinished = before.Journal != ""
+}
+
+// setOutstanding keeps the store's count of the activations that have not released their owner keys.
+func (s *State) setOutstanding(is bool) {
+	was := s.outstanding.Swap(is)
+	switch {
+	case is && !was:
+		s.store.marker.outstanding.Add(1)
+	case was && !is:
+		s.store.marker.outstanding.Add(-1)
+	}
+}
+
 // readForClaim reads the owner key, if the activation may replace what it finds.
 func (s *State) readForClaim(ctx context.Context) (owner, error) {
 	if s.phase == unsettled {
 		return s.readOwn(ctx)
+	}
+	if s.checked != nil && s.writes == 0 { // if the key has changed since, the write fails, and the next attempt reads it
+		return *s.checked, s.mayClaim()
 	}
 	o, err := s.readOwner(ctx)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
-	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -39,6 +38,7 @@ const (
 	Lost      Reason = "lost"      // the sidecar has lost placement, or the store has refused the activation
 	Requested Reason = "requested" // by Host.Deactivate
 	Stopped   Reason = "stopped"   // its type was unregistered, or an earlier deactivation is repeated
+	Stale     Reason = "stale"     // the app may or may not have an instance that has missed writes
 )
 
 // ending is a deactivation. It begins when the running turns have ended.
@@ -186,7 +186,7 @@ func (h *Host) Deactivate(ctx context.Context, a Actor) (wasActive bool, err err
 }
 
 // Restarted ends the activations that have been idle since a time at which the app did not run, of the types for
-// which of is true. The app does not have them, so it is not told.
+// which of is true. The app probably does not have them, so it is not told, and their owner keys stay.
 func (h *Host) Restarted(down time.Time, of func(actorType string) bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -377,18 +377,15 @@ func (h *Host) nextDue() *mailbox {
 	}
 }
 
-// deactivate ends the activation of an actor. It releases the lock while it waits for the app's response.
+// deactivate ends the activation of an actor. It releases the lock while it waits for the app or the store.
 func (h *Host) deactivate(m *mailbox) {
 	e, handler, wasActive := m.ending, m.of.handler, m.active
 	m.instance.toldToDeactivate = cmp.Or(m.instance.toldToDeactivate, time.Now())
+	var forgotten, confirmed bool
 	if m.known || m.remembered && e.why == Idle {
 		h.mu.Unlock()
-		forgotten, unreachable := h.makeForget(h.background, handler, m.actor(), e.why)
+		forgotten, confirmed = h.makeForget(h.background, handler, m.actor(), e.why)
 		h.mu.Lock()
-		if unreachable && m.state != nil {
-			m.state.Abandon()
-			m.state = nil
-		}
 		m.remembered = wasActive && !forgotten // after another idle timeout, one more attempt is the last
 	}
 	m.instance.latest = 0
@@ -396,48 +393,22 @@ func (h *Host) deactivate(m *mailbox) {
 		m.active, m.known = false, false
 		m.of.active--
 	}
-	if m.state != nil && len(h.cleanup.released) < h.o.MaxActive { // or else the key stays, as after a failed deletion
-		h.cleanup.released = append(h.cleanup.released, m.state)
-	}
+	h.endState(m, confirmed)
 	if e.why != Idle {
 		h.cleanup.lastMoved = time.Now()
 	}
-	m.state, m.ending = nil, nil
+	m.ending = nil
 	close(e.done)
 	h.handedOver(e)
 	h.advance(m)
 }
 
 // makeForget tells the app to forget an actor. forgotten means that the request must not be repeated, because the app has
-// received it, or may have restarted. unreachable means that the app has not received it, and may still be running.
-func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Reason) (forgotten, unreachable bool) {
+// received it, or may have restarted. confirmed means that the app has responded to it.
+func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Reason) (forgotten, confirmed bool) {
 	ctx, cancel := context.WithTimeout(ctx, deactivateTimeout)
 	defer cancel()
 	err := handler.Deactivate(ctx, a, why)
 	forgotten = err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotRun)
-	return forgotten, errors.Is(err, app.ErrUnreachable) && !errors.Is(err, app.ErrNotListening)
-}
-
-// releaseNext deletes an owner key, if there is one to delete. It releases the lock during the deletion.
-func (h *Host) releaseNext() bool {
-	c := &h.cleanup
-	if len(c.released) == 0 {
-		c.released = nil
-		return false
-	}
-	if c.releasing == maxReleasing {
-		return false
-	}
-	s := c.released[0]
-	c.released[0], c.released = nil, c.released[1:]
-	c.releasing++
-	h.mu.Unlock()
-	ctx, cancel := context.WithTimeout(h.background, deactivateTimeout)
-	if err := s.Release(ctx); err != nil {
-		h.o.Log.Debug("the owner key of an actor stays until its next activation", "error", err)
-	}
-	cancel()
-	h.mu.Lock()
-	c.releasing--
-	return true
+	return forgotten, Confirms(err)
 }

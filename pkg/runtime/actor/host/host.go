@@ -79,8 +79,8 @@ type Handler interface {
 	Turn(ctx context.Context, c *Call) (*app.Response, error)
 	// Deactivate makes the app forget an actor. The actor can still use its state. If ctx ends, or the error
 	// wraps ErrNotRun, the app may remember an outdated state, so Deactivate is called again before the next turn.
-	// After app.ErrUnreachable with a port that may be open, the instance is fenced like one that has outlived its
-	// sidecar. Other errors are ignored.
+	// Unless the result Confirms the deactivation, Deactivate is called with the reason Stale when the actor returns from
+	// another host. The app may then not have the actor, and its writes are discarded.
 	Deactivate(ctx context.Context, a Actor, why Reason) error
 }
 
@@ -136,8 +136,9 @@ type Options struct {
 	// Authorize may refuse a call of an actor of this sidecar, before it enters the mailbox. It must not change the
 	// call. It may be nil.
 	Authorize func(ctx context.Context, c *Call) error
-	// ForgetsOutlived reports whether an actor of the type is deactivated before its first turn, if the app may have it from
-	// an earlier sidecar. That costs each activation a read. It must not block, and may be nil.
+	// ForgetsOutlived has no effect.
+	//
+	// Deprecated: The Host resets a stale actor of any type.
 	ForgetsOutlived func(actorType string) bool
 	// Unanswered is called when a call of another sidecar has ended without a response. It must not block, and may be nil.
 	Unanswered func(placementclient.Host)
@@ -184,7 +185,9 @@ type Host struct {
 	handover  handover
 	// predecessors has the handovers to this sidecar, by their ids.
 	predecessors map[string]*predecessor
-	closed       bool
+	// storePausedUntil is the end of the last storePause.
+	storePausedUntil time.Time
+	closed           bool
 }
 
 // actorType has the actors of one type. It stays after Unregister, with those that the app may still remember.
@@ -206,6 +209,9 @@ func New(o Options) *Host {
 	o.MaxActive, o.MaxWaiting = cmp.Or(o.MaxActive, maxActive), cmp.Or(o.MaxWaiting, maxWaiting)
 	if o.Peers.MaxBodySize <= 0 {
 		o.Peers.MaxBodySize = defaults.MaxBodySize
+	}
+	if o.State == nil { // its actors cannot use state
+		o.State = fenced.New(nil)
 	}
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
@@ -291,6 +297,7 @@ func (h *Host) Close(ctx context.Context) error {
 	h.mu.Unlock()
 	defer context.AfterFunc(ctx, h.stop)()
 	h.working.Wait()
+	h.closeState()
 	h.stop()
 	h.sweeper.Wait()
 	return h.peers.Close()
@@ -304,12 +311,12 @@ func (h *Host) Hosts(name string) bool {
 	return t != nil && t.hosted
 }
 
-// Active reports whether an actor is active on this sidecar.
+// Active reports whether an actor is active on this sidecar, or is being reset before its activation.
 func (h *Host) Active(a Actor) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.find(a)
-	return m != nil && m.active
+	return m != nil && (m.active || m.resetting)
 }
 
 // find returns the mailbox of an actor, or nil.

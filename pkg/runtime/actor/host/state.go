@@ -26,16 +26,19 @@ func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, e
 
 // TransactState executes all operations on the state of an actor, or none. It returns ErrNotActive unless the
 // actor is active on this sidecar. After fenced.ErrLost, the actor is deactivated before its next turn, unless the
-// write came from an earlier activation.
+// write came from an earlier activation. The writes of a stale instance's hooks succeed without an effect.
 func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Operation) error {
 	if err := CheckActor(a); err != nil {
 		return err
+	}
+	name := turnIn(ctx, a)
+	if h.discards(a, name) {
+		return nil
 	}
 	s := h.stateOf(a)
 	if s == nil {
 		return ErrNotActive
 	}
-	name := turnIn(ctx, a)
 	h.noteNaming(a, name, true)
 	h.awaitDeactivation(ctx, a, name)
 	current := func() error { return h.checkCurrent(a, name) }
@@ -47,6 +50,9 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 		h.noteLostSave(a)
 		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
 		return err
+	}
+	if errors.Is(err, fenced.ErrLost) && h.discards(a, name) { // only its claim has shown that the instance is stale
+		return nil
 	}
 	return h.checkLoss(a, s, err)
 }
@@ -60,11 +66,14 @@ func (h *Host) stateOf(a Actor) *fenced.State {
 		return nil
 	}
 	if m.state == nil {
-		var s *fenced.State
-		s = h.o.State.Activate(m.of.name, m.id, func() error { return h.mayClaim(m, s) })
-		m.state = s
+		m.state = h.newState(m)
 	}
 	return m.state
+}
+
+func (h *Host) newState(m *mailbox) (s *fenced.State) {
+	s = h.o.State.Activate(m.of.name, m.id, func() error { return h.mayClaim(m, s) })
+	return s
 }
 
 // mayClaim returns nil if no later activation than that of s can exist. An actor that is being drained may still

@@ -68,6 +68,9 @@ func (h *Host) runTurn(ctx context.Context, c *Call) (*app.Response, error) {
 	if err := h.activate(ctx, own, c.Actor, t); err != nil {
 		return nil, err
 	}
+	if t.wasReset {
+		h.recordReset(c.Actor)
+	}
 	defer context.AfterFunc(ctx, func() {
 		if backoff.Sleep(own, h.timeWithoutCaller(c)) {
 			cancel(context.Cause(ctx))
@@ -139,7 +142,9 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 	}
 	m := t.in
 	h.awaitPredecessors(caller, ctx, a)
-	h.noteOutlived(ctx, a, m)
+	if err := h.resetIfStale(ctx, t); err != nil {
+		return err
+	}
 	if err := caller.Err(); err != nil {
 		return err
 	}
@@ -164,6 +169,7 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 	m.instance.latest = t.number
 	if !m.active {
 		m.active = true
+		m.state = t.state
 		m.of.active++
 	}
 	return nil

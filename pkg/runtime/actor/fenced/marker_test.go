@@ -1,0 +1,108 @@
+package fenced_test
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	block "github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// warm returns the Store of a sidecar at the address "pod", after the activations that it checks in any case.
+func warm(t *testing.T, b *block.Block) *fenced.Store {
+	t.Helper()
+	s := fenced.NewAt(b, "pod")
+	for i := range 100 {
+		require.True(t, s.NeedsCheck())
+		require.NoError(t, s.Activate("other", strconv.Itoa(i), placed).Check(t.Context()))
+	}
+	return s
+}
+
+func TestOnlyAReplicaThatHasLeftAnOwnerKeyChecksItsActivations(t *testing.T) {
+	for name, c := range map[string]struct {
+		end        func(*testing.T, *block.Block, *fenced.State)
+		now, later bool // whether this sidecar and the next one need checks
+	}{
+		"released": {end: func(t *testing.T, _ *block.Block, s *fenced.State) {
+			t.Helper()
+			require.NoError(t, s.Release(t.Context()))
+		}},
+		"still owned": {end: func(*testing.T, *block.Block, *fenced.State) {}, later: true},
+		"abandoned":   {end: func(_ *testing.T, _ *block.Block, s *fenced.State) { s.Abandon() }, now: true, later: true},
+		"taken over before its release": {later: true, end: func(t *testing.T, b *block.Block, s *fenced.State) {
+			t.Helper()
+			require.NoError(t, set(t, fenced.NewAt(b, "another").Activate("cart", "1", placed), "2"))
+			require.NoError(t, s.Release(t.Context()))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := shared(t)
+			store := warm(t, b)
+			store.Activate("cart", "without state", placed).Abandon()
+			s := store.Activate("cart", "1", placed)
+			require.NoError(t, set(t, s, "1"))
+			c.end(t, b, s)
+			require.Equal(t, c.now, store.NeedsCheck())
+			require.NoError(t, store.Close(t.Context()))
+			require.Equal(t, c.later, warm(t, b).NeedsCheck())
+		})
+	}
+}
+
+func TestAMarkerStaysThroughGracefulRestarts(t *testing.T) {
+	b := shared(t)
+	require.NoError(t, set(t, warm(t, b).Activate("cart", "1", placed), "1"))
+	next := fenced.NewAt(b, "pod")
+	s := next.Activate("cart", "2", placed)
+	require.NoError(t, set(t, s, "1"))
+	require.NoError(t, s.Release(t.Context()))
+	require.NoError(t, next.Close(t.Context()))
+	require.True(t, warm(t, b).NeedsCheck(), "the first cart may return at any time")
+}
+
+func TestOwnerKeysOfSidecarsThatWriteNoMarker(t *testing.T) {
+	listed := func(t *testing.T) *block.Block {
+		t.Helper()
+		b := shared(t)
+		const row = `{"token":"","version":1,"write":0,"former":[{"address":"pod","run":"4XQ7ZK2MBA"}]}`
+		require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "1", []block.Operation{upsert(fenced.OwnerKey, row)}))
+		return b
+	}
+	t.Run("one of the first activations finds the listing", func(t *testing.T) {
+		b := listed(t)
+		store := fenced.NewAt(b, "pod")
+		s := store.Activate("cart", "1", placed)
+		require.NoError(t, s.Check(t.Context()))
+		require.Equal(t, fenced.Stale, s.Freshness())
+		s.Reset()
+		require.NoError(t, set(t, s, "1"))
+		require.NoError(t, s.Release(t.Context()))
+		require.NoError(t, store.Close(t.Context()))
+		require.True(t, warm(t, b).NeedsCheck(), "other owner keys may list the replica too")
+	})
+	t.Run("a later claim finds it, and its turn can write what it has read", func(t *testing.T) {
+		store := warm(t, listed(t))
+		require.False(t, store.NeedsCheck())
+		s := store.Activate("cart", "1", placed)
+		_, err := s.Get(t.Context(), "n")
+		require.NoError(t, err)
+		require.NoError(t, set(t, s, "1"))
+		require.Equal(t, fenced.Stale, s.Freshness())
+		require.True(t, store.NeedsCheck())
+	})
+}
+
+func TestAClaimNoticesAWriteSinceItsCheck(t *testing.T) {
+	b := shared(t)
+	require.NoError(t, set(t, fenced.NewAt(b, "pod").Activate("cart", "1", placed), "1"))
+	s := fenced.NewAt(b, "pod").Activate("cart", "1", placed)
+	require.NoError(t, s.Check(t.Context()))
+	require.Equal(t, fenced.Fresh, s.Freshness())
+	require.NoError(t, set(t, fenced.NewAt(b, "paused").Activate("cart", "1", placed), "2"))
+	_, err := s.Get(t.Context(), "n")
+	require.NoError(t, err)
+	require.ErrorIs(t, set(t, s, "3"), fenced.ErrLost)
+}

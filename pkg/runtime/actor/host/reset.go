@@ -1,0 +1,130 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// If the app has not confirmed an actor's deactivation, and another replica has had the actor since, the app's instance is
+// stale. Package fenced finds that out, and the Host then resets the actor: it makes the app forget it before the next turn.
+
+const (
+	// checkTimeout limits how long a turn waits for the store to say whether the app's instance is stale.
+	checkTimeout = time.Second
+	// storePause is how long the Host does without optional waits for the store, after one of them has failed.
+	storePause = 3 * time.Second
+)
+
+// ErrActivation is wrapped by the error of Handler.Deactivate for the reason Stale if the app cannot activate the actor, and
+// so cannot deactivate it either. The call that has caused the reset fails.
+var ErrActivation = errors.New("the app has failed to activate the actor")
+
+// Confirms reports whether the result of a request shows that the app has handled it. SDKs reject the deactivation of an actor
+// that they do not have with 404 or 500, so most failures count. Those that a proxy or a rate limiter sends do not.
+func Confirms(result error) bool {
+	status, hasStatus := errors.AsType[resiliency.StatusError](result)
+	switch status {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return false
+	}
+	return result == nil || hasStatus
+}
+
+// resetIfStale resets the actor of a turn if the app's instance may be stale. It sets t.state if a new activation is checked.
+// If the store fails, the turn goes on, its claim finds a stale instance, and a later turn repeats the check.
+func (h *Host) resetIfStale(ctx context.Context, t *turn) error {
+	m := t.in
+	h.mu.Lock()
+	s, needsCheck := m.state, false
+	switch {
+	case !m.active && h.o.State.NeedsCheck():
+		s, needsCheck = h.newState(m), true
+		t.state = s
+	case s != nil && s.Freshness() == fenced.Unknown:
+		needsCheck = time.Now().After(h.storePausedUntil)
+	}
+	h.mu.Unlock()
+	if needsCheck {
+		h.check(ctx, s)
+	}
+	if s == nil || s.Freshness() != fenced.Stale || ctx.Err() != nil {
+		return nil
+	}
+	if err := h.reset(t); err != nil {
+		return err
+	}
+	s.Reset()
+	t.wasReset = true
+	return nil
+}
+
+// check finds the freshness of an activation, unless the store fails or the turn ends.
+func (h *Host) check(turn context.Context, s *fenced.State) {
+	ctx, cancel := context.WithTimeout(h.background, checkTimeout) // with the turn's context, a busy store would refuse the read
+	defer cancel()
+	defer context.AfterFunc(turn, cancel)()
+	if err := s.Check(ctx); err != nil && turn.Err() == nil {
+		h.o.Log.Debug("a turn begins before the store has said whether its actor needs a reset", "error", err)
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.storePausedUntil = time.Now().Add(storePause)
+	}
+}
+
+// reset makes the app forget the actor of a turn. Like a deactivation, it goes on if the actor moves, because the hooks that it
+// has begun still use the sidecar.
+func (h *Host) reset(t *turn) error {
+	m := t.in
+	h.mu.Lock()
+	m.resetting = true
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(h.background, deactivateTimeout)
+	defer cancel()
+	err := t.handler.Deactivate(ctx, m.actor(), Stale)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m.resetting = false
+	switch {
+	case errors.Is(err, ErrActivation):
+		return err
+	case !Confirms(err):
+		return fmt.Errorf("%w: the app may have a stale instance of %s, and has not confirmed its deactivation: %w", ErrNotRun, m.actor(), err)
+	}
+	m.known, m.remembered = false, false
+	if m.active {
+		m.instance = m.instance.successor(t.number)
+	}
+	return nil
+}
+
+// recordReset takes the replica off the list in the owner key. Otherwise an actor whose turns use no state would be reset at
+// each activation.
+func (h *Host) recordReset(a Actor) {
+	ctx, cancel := context.WithTimeout(h.background, checkTimeout)
+	defer cancel()
+	if s := h.stateOf(a); s != nil {
+		_ = s.Claim(ctx) // the first use of the state repeats it
+	}
+}
+
+// discards reports whether a write comes from the hooks of a stale instance. It must not be stored. It must not fail either,
+// because the JavaScript SDK crashes if a deactivation fails. name is the turn that the write names, or "".
+func (h *Host) discards(a Actor, name string) bool {
+	if name != "" {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.find(a)
+	if m == nil {
+		return false
+	}
+	isStale := m.state != nil && m.state.Freshness() == fenced.Stale
+	return m.resetting || isStale && !m.instance.toldToDeactivate.IsZero()
+}
