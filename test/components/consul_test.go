@@ -121,6 +121,18 @@ func TestConsul(t *testing.T) {
 		require.Equal(t, "127.0.0.1:1", resolved(t, r, "pair"), "it may be back")
 	})
 
+	t.Run("maintenance mode", func(t *testing.T) {
+		r := openConsul(t, agent.Address, healthy, replica("caller", 1))
+		register(t, `{"Name": "serviced", "Meta": {"DAPR_PORT": "2"}, "Check": {"TTL": "1h"}}`)
+		_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "serviced"})
+		require.ErrorContains(t, err, "no healthy services")
+		require.NotErrorIs(t, err, nameresolution.ErrOutOfService, "a sidecar that only pauses fails its check too")
+		must(t, http.MethodPut, "http://"+agent.Address+"/v1/agent/service/maintenance/serviced?enable=true", "")
+		finds(t, r, "serviced", "maintenance mode")
+		_, err = r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "serviced"})
+		require.ErrorIs(t, err, nameresolution.ErrOutOfService)
+	})
+
 	t.Run("a silent agent", func(t *testing.T) {
 		if testing.Short() {
 			t.Skip("slow")

@@ -153,7 +153,7 @@ var invocationBugs = []bug{
 		old: "return !a.consumed && (", new: "return !BUG && !a.consumed && (",
 	},
 	{
-		name: "an invocation ignores the namespace of its target", file: "runtime/invoke/reach.go",
+		name: "an invocation ignores the namespace of its target", file: "runtime/invoke/resolve.go",
 		old: "found, err := nameresolution.Resolve(", new: "if BUG {\nc.namespace = b.o.Namespace\n}\nfound, err := nameresolution.Resolve(",
 	},
 	{

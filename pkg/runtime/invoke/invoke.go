@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -102,6 +103,10 @@ type Block struct {
 	access    atomic.Pointer[security.Policy]
 	pipeline  atomic.Pointer[httpapi.Pipeline] // nil without middleware
 	resolvers *component.Set[nameresolution.Resolver]
+	// unresolved has an *unresolved for each callee that is one. lookups is the context of their lookups, and ends with Close.
+	unresolved sync.Map
+	lookups    context.Context //nolint:containedctx // it is the life of the block
+	endLookups context.CancelFunc
 	// resolution and control are the settings of the current resolver and access rules. Only Apply uses them.
 	resolution *resource.NameResolution
 	control    resource.AccessControl
@@ -143,6 +148,7 @@ func New(o Options) *Block {
 		metrics:   newMetrics(o.Metrics),
 		caller:    []string{o.AppID}, callerNamespace: []string{o.Namespace},
 	}
+	b.lookups, b.endLookups = context.WithCancel(context.Background())
 	if o.Retry != nil {
 		b.toSidecar.Retry = *o.Retry
 	}
@@ -159,6 +165,7 @@ func New(o Options) *Block {
 // Close closes all connections and the name resolution.
 func (b *Block) Close(ctx context.Context) error {
 	b.EndStreams()
+	b.endLookups()
 	b.external.CloseIdleConnections()
 	return errors.Join(b.peers.Close(), b.resolvers.Close(ctx, resolverName))
 }

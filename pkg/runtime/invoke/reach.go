@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	contrib "github.com/dapr/components-contrib/nameresolution"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -156,25 +155,13 @@ func (b *Block) explainAbsence(ctx context.Context, c callee, to peer.Target, fa
 	return failure
 }
 
-func (b *Block) resolve(ctx context.Context, c callee) (peer.Target, error) {
-	resolver, err := b.resolvers.Get(resolverName)
-	if err != nil {
-		return peer.Target{}, err
-	}
-	defer resolver.Release()
-	found, err := nameresolution.Resolve(ctx, resolver.Component, contrib.ResolveRequest{ID: c.appID, Namespace: c.namespace, Port: b.o.InternalPort})
-	if err != nil {
-		return peer.Target{}, err
-	}
-	return b.private.complete(ctx, peer.Target{Address: found.Address, Secret: found.Secret, AppID: c.appID, Namespace: c.namespace}), nil
-}
-
 // handleUnavailable makes the next call resolve the sidecar again, if it or its app could not be reached, or if it
 // requires another secret. It reports whether name resolution may find another sidecar.
 func (b *Block) handleUnavailable(c callee, to peer.Target, reason error) bool {
 	if !isUnreachable(reason) {
 		return false
 	}
+	b.unresolved.Delete(c)  // the resolver may have a replacement by now
 	if !isRefusal(reason) { // otherwise the connection works
 		b.peers.Forget(to)
 	}

@@ -68,6 +68,7 @@ func (r *local) gather(appID string, before []Sidecar) *gathering {
 
 // publish caches the sidecars that have responded, and adds those that respond later. It returns nil if none has. The
 // earlier addresses are no substitute, because another app may have them now, with a sidecar that accepts any call.
+// Only a live connection rules that out, and package invoke knows those.
 func (r *local) publish(k key, g *gathering) *sidecars {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -4,6 +4,7 @@ package nameresolution
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -17,6 +18,10 @@ import (
 // Resolver is the driver interface of the component library. ResolveID returns
 // "host:port". It may block and is called from many goroutines.
 type Resolver = contrib.Resolver
+
+// ErrOutOfService is wrapped by the error of a Resolver if an operator has taken the app out of service. After any other
+// error, calls go to the app's sidecars that are still connected.
+var ErrOutOfService = errors.New("the app is out of service")
 
 // Sidecar is where to call a sidecar.
 type Sidecar struct {

@@ -454,8 +454,9 @@ func TestPool(t *testing.T) {
 	long := time.Now().Add(-2 * idleAfter).Unix()
 	a.used.Store(long)
 	busy.used.Store(long)
-	get("c").release()
-	require.Len(t, p.conns, 2, "a was idle and is closed; busy is in use")
+	p.closeIfIdle(a, time.Now())
+	p.closeIfIdle(busy, time.Now())
+	require.Len(t, p.conns, 1, "a was idle and is closed; busy is in use")
 	require.NotSame(t, a, get("a"))
 
 	p.close()

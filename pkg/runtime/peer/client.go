@@ -82,7 +82,7 @@ func NewClient(o ClientOptions) *Client {
 			// The addresses of one name are the replicas of an app.
 			grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`),
 			grpc.WithDisableServiceConfig(),
-			grpc.WithIdleTimeout(idleAfter),
+			grpc.WithIdleTimeout(0), // see pool.watch
 			grpc.WithNoProxy(),
 		)
 		if t.Secret != "" {

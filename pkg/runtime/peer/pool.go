@@ -12,8 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/internal/replicas"
 )
 
-// idleAfter is how long an unused connection stays open.
-const idleAfter = 5 * time.Minute
+// idleAfter is how long an unused connection stays open, and idleCheck is how often that is checked.
+const idleAfter, idleCheck = 5 * time.Minute, time.Minute
 
 // pool keeps the connections to other sidecars.
 type pool struct {
@@ -29,11 +29,13 @@ var errClientClosed = errors.New("the client is closed")
 // conn is a connection that many calls share, and the direct connections beside it.
 type conn struct {
 	*grpc.ClientConn
+	target   Target
 	direct   *direct.Client
 	replicas *replicas.Set
 	calls    atomic.Int64 // running now
 	used     atomic.Int64 // end of the last call, in Unix seconds
 	dropped  atomic.Bool  // it left the pool: the last call closes it
+	broken   atomic.Bool  // the connection has broken since the last call began
 }
 
 func (c *conn) release() {
@@ -56,10 +58,13 @@ func (p *pool) get(t Target) (*conn, error) {
 		c.calls.Add(1)
 	}
 	p.mu.RUnlock()
-	if ok {
-		return c, nil
+	if !ok {
+		return p.add(t)
 	}
-	return p.add(t)
+	if c.broken.Load() { // the caller has found the address again
+		c.broken.Store(false)
+	}
+	return c, nil
 }
 
 func (p *pool) add(t Target) (*conn, error) {
@@ -77,8 +82,9 @@ func (p *pool) add(t Target) (*conn, error) {
 		if p.conns == nil {
 			p.conns = make(map[Target]*conn)
 		}
+		c.target = t
 		p.conns[t] = c
-		p.closeIdle(time.Now())
+		go p.watch(c)
 	}
 	c.calls.Add(1)
 	return c, nil
@@ -99,15 +105,14 @@ func (p *pool) drop(t Target) {
 	}
 }
 
-// closeIdle closes the connections that were not used for idleAfter. The caller
-// holds p.mu.
-func (p *pool) closeIdle(now time.Time) {
-	for t, c := range p.conns {
-		used := c.used.Load()
-		if used != 0 && c.calls.Load() == 0 && now.Unix()-used > int64(idleAfter/time.Second) {
-			c.close()
-			delete(p.conns, t)
-		}
+// closeIfIdle closes a connection that was not used for idleAfter.
+func (p *pool) closeIfIdle(c *conn, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isIdle := c.calls.Load() == 0 && now.Unix()-c.used.Load() >= int64(idleAfter/time.Second)
+	if isIdle && p.conns[c.target] == c {
+		c.close()
+		delete(p.conns, c.target)
 	}
 }
 

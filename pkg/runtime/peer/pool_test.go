@@ -2,6 +2,8 @@ package peer
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -36,4 +38,25 @@ func TestDroppedConnectionStaysOpenForRunningCalls(t *testing.T) {
 	p.drop(target)
 	require.Equal(t, connectivity.Shutdown, now.GetState())
 	p.drop(target) // it is not in the pool
+}
+
+func TestOnlyAnUnusedConnectionIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := NewClient(ClientOptions{})
+		defer client.Close()
+		target := Target{Address: "127.0.0.1:1", AppID: "a"}
+		c, err := client.pool.get(target)
+		require.NoError(t, err)
+		time.Sleep(time.Hour)
+		c.release()
+		time.Sleep(4 * time.Minute)
+		require.NotEqual(t, connectivity.Shutdown, c.GetState())
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, connectivity.Shutdown, c.GetState())
+
+		next, err := client.pool.get(target)
+		require.NoError(t, err)
+		defer next.release()
+		require.NotSame(t, c, next)
+	})
 }

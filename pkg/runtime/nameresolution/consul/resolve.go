@@ -12,8 +12,11 @@ import (
 	"time"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
+	"github.com/hashicorp/consul/api"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 )
 
 const (
@@ -121,6 +124,10 @@ func (r *resolver) ask(id string) (addresses []string, responded bool, err error
 	if err != nil {
 		return nil, false, status.Errorf(codes.Unavailable, "cannot ask the Consul agent at %s for the app %s: %v", r.settings.client.Address, id, err)
 	}
+	if len(entries) == 0 && r.inMaintenance(ctx, id) {
+		none := status.Errorf(codes.Unavailable, "no healthy services found with AppID '%s': it is in maintenance mode, which `consul maint -disable` ends", id)
+		return nil, true, fmt.Errorf("%w: %w", nameresolution.ErrOutOfService, none)
+	}
 	if len(entries) == 0 {
 		return nil, true, status.Errorf(codes.Unavailable, "no healthy services found with AppID '%s': "+
 			"check in Consul that it is registered, that its health checks pass, and that the token may read it and its node", id)
@@ -139,6 +146,13 @@ func (r *resolver) ask(id string) (addresses []string, responded bool, err error
 	}
 	slices.Sort(addresses)
 	return slices.Compact(addresses), true, nil
+}
+
+// inMaintenance reports whether an operator has put a sidecar of the app, or its node, into maintenance mode.
+func (r *resolver) inMaintenance(ctx context.Context, id string) bool {
+	const onlyPassing = false
+	entries, _, _ := r.client.Health().Service(id, "", onlyPassing, r.settings.query.WithContext(ctx)) // the next lookup asks again
+	return slices.ContainsFunc(entries, func(e *api.ServiceEntry) bool { return e != nil && e.Checks.AggregatedStatus() == api.HealthMaint })
 }
 
 // next returns the addresses in turn, without those that have failed lately. If all have, it returns the one whose
