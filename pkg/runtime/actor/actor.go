@@ -154,6 +154,9 @@ func New(o Options) *Block {
 		configTried: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 		unknownType: make(chan chan struct{}), refused: make(chan time.Time, 1),
 	}
+	if o.Hooks != nil { // the marker and the first checks would use up the faults that a test injects into its store
+		b.store.SkipMarker()
+	}
 	b.use = sync.OnceFunc(func() { close(b.used) })
 	b.declared.Store(new(map[string]*declaration))
 	if o.DialPlacement == nil {

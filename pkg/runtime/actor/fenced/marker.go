@@ -39,6 +39,14 @@ type marker struct {
 // hasIdentity is false for actors that end with this process.
 func (s *Store) hasIdentity() bool { return *s.self.Load() != sidecar{} }
 
+// SkipMarker says that the replica has had no earlier sidecar, and will have no later one. Call it before the other methods.
+func (s *Store) SkipMarker() {
+	m := &s.marker
+	m.isRead.Store(true)
+	m.isSet.Store(true)
+	m.checks.Store(initialChecks)
+}
+
 // NeedsCheck reports whether a new activation must call State.Check before its first turn. It does not block.
 func (s *Store) NeedsCheck() bool {
 	m := &s.marker

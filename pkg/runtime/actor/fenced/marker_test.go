@@ -63,6 +63,18 @@ func TestAMarkerStaysThroughGracefulRestarts(t *testing.T) {
 	require.True(t, warm(t, b).NeedsCheck(), "the first cart may return at any time")
 }
 
+func TestAStoreWithoutAMarkerChecksOnlyAfterALoss(t *testing.T) {
+	b := shared(t)
+	store := fenced.NewAt(b, "pod")
+	store.SkipMarker()
+	s := store.Activate("cart", "1", placed)
+	require.NoError(t, set(t, s, "1"))
+	require.False(t, store.NeedsCheck())
+	require.False(t, warm(t, b).NeedsCheck(), "no marker was written")
+	s.Abandon()
+	require.True(t, store.NeedsCheck())
+}
+
 func TestOwnerKeysOfSidecarsThatWriteNoMarker(t *testing.T) {
 	listed := func(t *testing.T) *block.Block {
 		t.Helper()

@@ -1,0 +1,98 @@
+package sdks
+
+import (
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/javaapp"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
+)
+
+// tillReplica is an app with the actor type Till, whose sidecars all have the same ports.
+type tillReplica struct {
+	*rig.Sidecar
+	machine *rig.Machine
+	given   rig.Given
+	app     *rig.Process
+	// command and env start the app.
+	command, env []string
+}
+
+func newTillReplica(m *rig.Machine, store string, command []string, env ...string) *tillReplica {
+	m.T.Helper()
+	appPort, httpPort, grpcPort := servers.FreePortNumber(m.T), servers.FreePort(m.T), servers.FreePort(m.T)
+	r := &tillReplica{
+		machine: m, command: command,
+		given: rig.Given{Resources: store, AppPort: appPort, Args: []string{"--dapr-http-port", httpPort, "--dapr-grpc-port", grpcPort}},
+		env:   append(env, "APP_PORT="+strconv.Itoa(appPort), "DAPR_HTTP_PORT="+httpPort, "DAPR_GRPC_PORT="+grpcPort),
+	}
+	r.startApp()
+	r.startSidecar()
+	return r
+}
+
+func (r *tillReplica) startApp() {
+	r.app = rig.Spawn(r.machine.T, r.machine.Home, r.command[0], r.command[1:], r.env)
+}
+
+func (r *tillReplica) startSidecar() {
+	r.Sidecar = r.machine.Start("shop", r.given)
+	r.WaitLog("hosting the actor types Till")
+	r.WaitFor("/v1.0/healthz")
+}
+
+func (r *tillReplica) book(id string) rig.Answer {
+	return r.Call(http.MethodPut, "/v1.0/actors/Till/"+id+"/method/book", "")
+}
+
+func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
+	tier.Second(t, "needs the SDKs of three languages")
+	t.Parallel()
+	node, err := exec.LookPath("node")
+	require.NoError(t, err)
+	script, err := filepath.Abs("javascript/till.mjs")
+	require.NoError(t, err)
+	require.FileExists(t, script) // for the cache of the go command
+	apps := map[string][]string{"python": python(t, "1.19", "till.py"), "javascript": {node, script}, "java": javaapp.Compile(t, "java").Command("Till")}
+	for name, command := range apps {
+		t.Run(name, func(t *testing.T) {
+			m, store := rig.NewMachine(t), rig.ActorStore("redis", "redisHost", servers.Redis(t))
+			down := filepath.Join(t.TempDir(), "down")
+			ids := []string{"survived", "restarted", "failing"}
+			first := newTillReplica(m, store, command, "DOWN="+down)
+			for _, id := range ids {
+				first.book(id).Is(t, http.StatusOK, "1")
+			}
+			first.Kill()
+			second := newTillReplica(m, store, command, "DOWN="+down)
+			for _, id := range ids {
+				second.book(id).Is(t, http.StatusOK, "2")
+			}
+			second.Stop()
+
+			first.startSidecar()
+			first.book("survived").Is(t, http.StatusOK, "3")
+
+			first.Stop()
+			first.app.Kill()
+			first.startApp()
+			first.startSidecar()
+			first.book("restarted").Is(t, http.StatusOK, "3")
+			if name == "javascript" { // the others accept the deactivation of an actor that they do not have
+				require.NoError(t, os.WriteFile(down, nil, 0o600))
+				first.book("failing").IsError(t, http.StatusInternalServerError, "ERR_ACTOR_INVOKE_METHOD", "failed to activate")
+				require.NoError(t, os.Remove(down))
+			}
+			first.book("failing").Is(t, http.StatusOK, "3")
+			require.True(t, first.app.Running())
+		})
+	}
+}
