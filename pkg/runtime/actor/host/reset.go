@@ -53,8 +53,11 @@ func (h *Host) resetIfStale(ctx context.Context, t *turn) error {
 	if needsCheck {
 		h.check(ctx, s)
 	}
-	if s == nil || s.Freshness() != fenced.Stale || ctx.Err() != nil {
+	if s == nil || s.Freshness() != fenced.Stale {
 		return nil
+	}
+	if ctx.Err() != nil { // the actor must leave
+		return ErrMoved
 	}
 	if err := h.reset(t); err != nil {
 		return err
