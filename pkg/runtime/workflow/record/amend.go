@@ -37,6 +37,7 @@ func (s *Store) Amend(ctx context.Context, in *Instance, rawHistory [][]byte, c 
 	}
 	c.Working = before.working
 	c.Alarm = before.alarm
+	c.HeldSince = toTime(before.heldSince)
 	c.Ticket = before.ticket
 	c.Unpublished = before.unpublished
 	return w.commit(ctx, &c)

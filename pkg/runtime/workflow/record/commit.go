@@ -71,6 +71,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 		return err
 	}
 	w.updateInstance(c, p)
+	w.noteHold(&p.meta)
 	_ = w.compact(ctx) // the change counts already, and the next writer tries again
 	return nil
 }
@@ -303,6 +304,10 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 	m.rerun = *cmp.Or(c.Rerun, &m.rerun)
 	m.working = c.Working
 	m.alarm = c.Alarm
+	m.heldSince = 0
+	if !c.HeldSince.IsZero() {
+		m.heldSince = max(nanoseconds(c.HeldSince), 1)
+	}
 	m.ticket = c.Ticket
 	m.unpublished = c.Unpublished
 	if !c.Expires.IsZero() {

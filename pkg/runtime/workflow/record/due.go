@@ -26,8 +26,14 @@ const (
 	ListAlarms
 	// ListExpiring has those with a time of expiry, the earliest first.
 	ListExpiring
+	// ListHeld has those whose last commit had Change.HeldSince. Those with an alarm are also the last ones of ListAlarms.
+	ListHeld
 	dueLists
 )
+
+// These values of Entry.Expires stand for the instances of ListHeld. As alarms, they would be nanoseconds before
+// the end of an int64, in the year 2262. Any later alarm has the value -1, and is in no range of the index.
+const heldWithAlarm, heldWithoutAlarm = -3, -2
 
 // order returns the place of an instance in the list, and whether it belongs there.
 func (l DueList) order(m *metadata) (order int64, member bool) {
@@ -35,7 +41,9 @@ func (l DueList) order(m *metadata) (order int64, member bool) {
 	case ListWorking:
 		return 0, m.working
 	case ListAlarms:
-		return m.due(), m.due() < 0
+		return m.due(), !m.alarm.IsZero()
+	case ListHeld:
+		return m.due(), m.heldSince != 0
 	}
 	return m.due(), m.due() > 0
 }
@@ -43,7 +51,12 @@ func (l DueList) order(m *metadata) (order int64, member bool) {
 // due is Entry.Expires. An instance has an alarm only before its end, and an expiry only after it, so both share that
 // number. Alarms have the negative ones.
 func (m *metadata) due() int64 {
-	if m.alarm.IsZero() {
+	switch {
+	case m.heldSince != 0 && m.alarm.IsZero():
+		return heldWithoutAlarm
+	case m.heldSince != 0:
+		return heldWithAlarm
+	case m.alarm.IsZero():
 		return m.expires
 	}
 	return math.MinInt64 + max(nanoseconds(m.alarm.Due), 0)
@@ -54,7 +67,9 @@ func (l DueList) indexRange() instanceindex.Range {
 	case ListWorking:
 		return instanceindex.Range{List: instanceindex.Working, From: instanceindex.Position{Order: math.MinInt64}, To: math.MaxInt64}
 	case ListAlarms:
-		return instanceindex.Range{List: instanceindex.Expiring, From: instanceindex.Position{Order: math.MinInt64}, To: -1}
+		return instanceindex.Range{List: instanceindex.Expiring, From: instanceindex.Position{Order: math.MinInt64}, To: heldWithAlarm}
+	case ListHeld:
+		return instanceindex.Range{List: instanceindex.Expiring, From: instanceindex.Position{Order: heldWithAlarm}, To: heldWithoutAlarm}
 	}
 	return instanceindex.Range{List: instanceindex.Expiring, From: instanceindex.Position{Order: 1}, To: math.MaxInt64}
 }
@@ -83,6 +98,16 @@ func (s *Store) Agenda() *Agenda { return &Agenda{store: s} }
 func (s *Store) Scannable() bool {
 	store, err := s.backend.ActorStore()
 	return err == nil && store.Scannable
+}
+
+// MayHold reports whether ListHeld is worth a walk. Without an index, that walk reads all instances, so the answer is false
+// until a commit or a scan of this Store has met a member.
+func (s *Store) MayHold() bool { return s.sawHold.Load() || s.Indexed() }
+
+func (s *Store) noteHold(m *metadata) {
+	if m.heldSince != 0 {
+		s.sawHold.Store(true)
+	}
 }
 
 // Walk calls visit for the members of a list in their order, until that returns false. It leaves out only those for
@@ -167,6 +192,7 @@ func (a *Agenda) scan(ctx context.Context) error {
 	err := a.store.backend.ScanActors(ctx, a.store.actorType, metadataKey, func(id string, row []byte) {
 		a.Reads++
 		m, damage := decodeMetadata(row)
+		a.store.noteHold(&m)
 		for list := range dueLists {
 			if at, member := list.order(&m); damage == nil && member {
 				id := strings.Clone(id)

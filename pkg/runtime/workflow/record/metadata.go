@@ -81,6 +81,8 @@ type metadata struct {
 	// hasAttempts says that the row of attempts is current. The write of an older sidecar clears it, and leaves the row.
 	hasAttempts bool
 	rerun       Rerun
+	// heldSince is Change.HeldSince in Unix nanoseconds, or 0.
+	heldSince int64
 }
 
 // format is the version of our field.
@@ -129,7 +131,9 @@ const (
 
 	rerunField        = attemptsField + 1
 	rerunPendingField = rerunField + 1
-	ownFields         = rerunPendingField + 1
+
+	heldSinceField = rerunPendingField + 1
+	ownFields      = heldSinceField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -154,6 +158,7 @@ func (m *metadata) summary(id string) Summary {
 	return Summary{
 		ID: id, Name: m.name, Key: m.key, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr,
 		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm, FirstCreated: toTime(m.firstCreated), Ticket: m.ticket, Rerun: m.rerun,
+		HeldSince: toTime(m.heldSince),
 	}
 }
 
@@ -183,6 +188,7 @@ func (m *metadata) encode(write uint64) []byte {
 	}
 	own[firstCreatedField] = uint64(m.firstCreated)
 	own[bytesField] = uint64(m.bytes)
+	own[heldSinceField] = uint64(m.heldSince)
 	own[attemptsField] = protowire.EncodeBool(m.hasAttempts)
 	own[rerunPendingField] = protowire.EncodeBool(m.rerun.Pending)
 	dapr[generationField] = m.generation
@@ -289,6 +295,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 	}
 	m.firstCreated = int64(own[firstCreatedField])
 	m.bytes = int64(min(own[bytesField], math.MaxUint32))
+	m.heldSince = int64(own[heldSinceField])
 	m.hasAttempts = own[attemptsField] != 0
 	m.key, m.knowsKey = string(texts[keyField]), texts[keyField] != nil
 	m.rerun = Rerun{ID: string(texts[rerunField]), Pending: own[rerunPendingField] != 0}

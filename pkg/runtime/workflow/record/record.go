@@ -85,6 +85,9 @@ type Options struct {
 // Store reads and writes the instances of one app. Without a store for actors, errors wrap state.ErrNoActorStore.
 // It is safe for concurrent use.
 type Store struct {
+	// sawHold says that a commit or a scan has met a member of ListHeld.
+	sawHold atomic.Bool
+
 	backend   Backend
 	actorType string
 	keepRaw   bool
@@ -213,6 +216,8 @@ type Summary struct {
 	Alarm   Alarm
 	Ticket  Ticket
 	Rerun   Rerun
+	// HeldSince is Change.HeldSince of the last commit. Such a write clears it too.
+	HeldSince time.Time
 
 	// Get fills the following fields, and so does List with Query.Details.
 
@@ -268,6 +273,8 @@ type Change struct {
 	Unpublished Unpublished
 	Alarm       Alarm
 	Ticket      Ticket
+	// HeldSince is when the running instance has begun to hold an activity for a retry, or zero. Each commit says it anew.
+	HeldSince time.Time
 	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
 	Expires time.Time
 	// Rerun replaces Summary.Rerun, if it is not nil. Reset first clears that.
