@@ -271,16 +271,17 @@ type Wait struct {
 
 // Attempt is the current or the next attempt of an activity that has failed before. The history has no event for it.
 type Attempt struct {
-	// Number is 2 after the first failure, and 0 if only Retry starts another. Max is the number of the last attempt, or 0 without a limit.
+	// Number is 2 after the first failure, 1 for a held activity without one, and 0 if only Retry starts another. Max is the number of the last attempt, or 0 without a limit.
 	Number int `json:"number"`
 	Max    int `json:"max,omitempty"`
 	// LastErrorType and LastError describe the previous attempt, which has failed at LastFailed.
 	LastErrorType string    `json:"lastErrorType,omitempty"`
 	LastError     string    `json:"lastError,omitempty"`
 	LastFailed    time.Time `json:"lastFailed,omitzero"`
-	// Next is when the attempt is due. It is zero once the attempt has been sent.
+	// Next is when the attempt is due. It is zero once the attempt has been sent, and while it is held.
 	Next time.Time `json:"next,omitzero"`
-	// Postponed says that the activity had lost a race at the last retry. The attempt is sent once the workflow waits for it, or else at Next.
+	// Postponed says that the workflow did not wait for the activity at the last retry. The attempt is sent once it does, or by
+	// Retry with Force. Next is then zero, unless an older sidecar has made that retry.
 	Postponed bool `json:"postponed,omitempty"`
 }
 
@@ -306,6 +307,8 @@ type Retried struct {
 	Status string `json:"runtimeStatus"`
 	// Activities are the names of the activities that were sent again, each name once.
 	Activities []string `json:"activities,omitempty"`
+	// Held are the names of the activities that start only once the workflow waits for them, each name once.
+	Held []string `json:"held,omitempty"`
 	// Children are the IDs of the first 100 descendants that continue. Parent is the ID of the topmost ancestor that
 	// continues, or empty. With a Parent, Activities and Children list all that continues with that ancestor.
 	Children []string `json:"children,omitempty"`
@@ -313,6 +316,8 @@ type Retried struct {
 	// Refused is a reason such as RefusedCompensated, and Message explains it. Only the response to a dry run has them.
 	Refused string `json:"refused,omitempty"`
 	Message string `json:"message,omitempty"`
+	// NeedsForce says that only the parent is the reason for the refusal, so that Force would continue the instance alone.
+	NeedsForce bool `json:"needsForce,omitempty"`
 }
 
 // ActionRequest has the arguments of all actions. An action ignores those of the others.
@@ -326,7 +331,8 @@ type ActionRequest struct {
 	// KeepChildren keeps Terminate and Purge from acting on the instance's children too.
 	KeepChildren bool `json:"keepChildren,omitempty"`
 	// Force makes Purge delete an instance that has not ended. It needs no worker. It also makes RerunFromFailure accept
-	// an instance that has completed further steps after the failure, such as a compensation.
+	// an instance that has completed further steps after the failure, such as a compensation. It makes Retry continue a child
+	// without its parent, and start the held activities of a running instance.
 	Force bool `json:"force,omitempty"`
 	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
 	EventID uint32 `json:"eventId,omitempty"`

@@ -3,11 +3,14 @@ package workflow
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -51,17 +54,22 @@ func errOfRefusal(done workflowapi.Retried) error {
 	return apierror.New(workflowapi.CodeRetryRefused, http.StatusConflict, codes.FailedPrecondition, "%s", done.Message)
 }
 
-// attemptsOf describes the attempts of an instance's activities that have failed before, by the IDs of their events.
+// attemptsOf describes the attempts of an instance's activities that have failed before or are held, by the IDs of their events.
 func (b *Block) attemptsOf(instance *record.Instance) map[int32]workflowapi.Attempt {
 	stored, _ := failures.Decode(instance.Attempts) // The owner logs the damage.
+	stored = stored.WithAbandoned(instance.History)
 	all := make(map[int32]workflowapi.Attempt, len(stored))
 	for _, e := range instance.History {
-		a, ok := stored[e.GetEventId()]
-		if !ok || e.GetTaskScheduled() == nil {
+		a := stored[e.GetEventId()]
+		isFirstRun := a.Failed == 0 && !a.Held()
+		if isFirstRun || e.GetTaskScheduled() == nil {
 			continue
 		}
 		shown := workflowapi.Attempt{
 			Number: a.Failed + 1, LastErrorType: a.ErrorType, LastError: a.Error, LastFailed: a.FailedAt, Next: a.Due, Postponed: a.Postponed(),
+		}
+		if a.Held() {
+			shown.Next = time.Time{}
 		}
 		if limit := b.failurePolicy().MaxAttempts(e.GetTaskScheduled().GetName()); limit > 0 {
 			shown.Max = max(a.Exempt+limit, shown.Number)
@@ -69,4 +77,30 @@ func (b *Block) attemptsOf(instance *record.Instance) map[int32]workflowapi.Atte
 		all[e.GetEventId()] = shown
 	}
 	return all
+}
+
+// holdPatience is how long a running instance may hold an activity before that needs attention.
+const holdPatience = 10 * time.Minute
+
+// holdingInstances returns a symptom for each workflow whose instances have held an activity for long. Their code may wait
+// for it in a way that no replay shows. Each replica counts the instances that it owns.
+func (b *Block) holdingInstances(ctx context.Context) []symptom.Symptom {
+	if b.pool.Count() == 0 || !b.records.MayHold() { // A sidecar without a worker owns none, and may have no store.
+		return nil
+	}
+	before := b.o.Clock.Now().Add(-holdPatience)
+	found, complete := b.survey(ctx, record.ListHeld, b.engine.Owns, func(found []symptom.Symptom, in record.Summary) []symptom.Symptom {
+		if in.HeldSince.After(before) {
+			return found
+		}
+		return countInstance(found, symptom.Held, in, in.HeldSince)
+	})
+	for i := range found {
+		s := &found[i]
+		s.Error = "no replay has shown that the workflow waits for the activity; if it needs the result, run " + explain.Command("retry", s.Instance) + " --force"
+		if !complete {
+			s.Error += "; more instances may hold one than were counted"
+		}
+	}
+	return found
 }

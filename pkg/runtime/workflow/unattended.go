@@ -55,15 +55,25 @@ func (b *Block) unattendedInstances(ctx context.Context) []symptom.Symptom {
 
 // countWorking counts, by workflow, the instances that have work for a worker and no progress since before a time.
 func (b *Block) countWorking(ctx context.Context, before time.Time) (found []symptom.Symptom, complete bool) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
-	defer cancel()
-	read := 0
-	err := b.records.Agenda().Walk(ctx, record.ListWorking, func(string) bool { return true }, func(in record.Summary) bool {
+	return b.survey(ctx, record.ListWorking, func(string) bool { return true }, func(found []symptom.Symptom, in record.Summary) []symptom.Symptom {
 		active := in.Status == protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING || in.Status == protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING
 		needsWorker := active && !in.Ticket.Queued() && !mcpworkflow.Reserved(in.Name)
 		if needsWorker && in.Updated.Before(before) {
-			found = countInstance(found, in)
+			return countInstance(found, symptom.NoWorker, in, in.Updated)
 		}
+		return found
+	})
+}
+
+// survey passes the first of the wanted instances of a list to count, which adds them to the symptoms.
+func (b *Block) survey(
+	ctx context.Context, list record.DueList, wanted func(id string) bool, count func([]symptom.Symptom, record.Summary) []symptom.Symptom,
+) (found []symptom.Symptom, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	read := 0
+	err := b.records.Agenda().Walk(ctx, list, wanted, func(in record.Summary) bool {
+		found = count(found, in)
 		read++
 		return read < maxUnattended && len(found) < maxUnattendedNames
 	})
@@ -71,15 +81,15 @@ func (b *Block) countWorking(ctx context.Context, before time.Time) (found []sym
 }
 
 // countInstance adds an instance to the symptom of its workflow, which names the oldest one.
-func countInstance(found []symptom.Symptom, in record.Summary) []symptom.Symptom {
-	subject := symptom.Subject{Kind: symptom.NoWorker, Name: fmt.Sprintf("%.200s", in.Name)}
+func countInstance(found []symptom.Symptom, kind symptom.Kind, in record.Summary, since time.Time) []symptom.Symptom {
+	subject := symptom.Subject{Kind: kind, Name: fmt.Sprintf("%.200s", in.Name)}
 	i := slices.IndexFunc(found, func(s symptom.Symptom) bool { return s.Subject == subject })
 	if i < 0 {
-		return append(found, symptom.Symptom{Subject: subject, Count: 1, Since: in.Updated, Instance: in.ID})
+		return append(found, symptom.Symptom{Subject: subject, Count: 1, Since: since, Instance: in.ID})
 	}
 	found[i].Count++
-	if in.Updated.Before(found[i].Since) {
-		found[i].Since, found[i].Instance = in.Updated, in.ID
+	if since.Before(found[i].Since) {
+		found[i].Since, found[i].Instance = since, in.ID
 	}
 	return found
 }

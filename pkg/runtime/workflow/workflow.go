@@ -227,6 +227,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.stuckQueues)
 	o.Symptoms.AddSource(b.unmatched.Events)
 	o.Symptoms.AddSource(b.unattendedInstances)
+	o.Symptoms.AddSource(b.holdingInstances)
 	o.Symptoms.AddSource(b.unreadyWorkers)
 	o.Symptoms.AddSource(b.hintAtUnknownWait)
 	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get, Now: o.Clock.Now}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -43,6 +44,9 @@ func (in *instance) absorbFailure(r *request, failed *event) bool {
 		pause = backoff.Jitter(pause)
 	}
 	next.Due = opts.Clock.Now().Add(pause).Truncate(time.Millisecond)
+	if current.Held() { // The run that has failed had begun before the retry.
+		next = next.Hold()
+	}
 	d.planAttempt(id, next)
 	return true
 }
@@ -84,17 +88,36 @@ func (d *mutableState) hasLostPauses() bool {
 // planAttempts gives a transaction the unsaved attempts and those that it sends. An activity loses its entry when its result
 // enters the history.
 func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
-	if len(d.attempts)+len(d.unsavedAttempts)+len(sent) == 0 {
-		return
-	}
 	// The next owner of a draining instance needs the number of an attempt to find its run.
 	isOver := tx.owed.To.Duty(owed.Pause) == owed.Drop && tx.owed.To.Duty(owed.Activity) != owed.Await
-	if !tx.Reset && !isOver {
-		tx.attempts = make(failures.Attempts)
+	endsAttempt := slices.ContainsFunc(tx.History, func(e *event) bool {
+		kind, id, _ := dedup.Of(e)
+		_, known := d.attempts[id]
+		return known && kind == dedup.KindTask
+	})
+	mayChange := tx.Reset || isOver || tx.owed.Reopens || endsAttempt
+	if len(d.unsavedAttempts)+len(sent) == 0 && (len(d.attempts) == 0 || !mayChange) {
+		tx.attempts = d.attempts
+		return
+	}
+	tx.attempts = make(failures.Attempts)
+	switch {
+	case tx.Reset:
+	case !isOver:
 		maps.Copy(tx.attempts, d.attempts)
 		maps.Copy(tx.attempts, sent)
-		maps.Copy(tx.attempts, d.unsavedAttempts)
+		for id, a := range d.unsavedAttempts {
+			// A failure that shares the commit undoes neither a hold nor its release.
+			if next, isSent := sent[id]; isSent && (a.Held() || next.Held()) {
+				a.Due = next.Due
+			}
+			tx.attempts[id] = a
+		}
 		tx.paused, tx.owed.Attempts = d.unsavedAttempts, sent
+	case tx.owed.To.Duty(owed.Activity) == owed.Run:
+		// The recovery of a completed instance sends its open activities, and must leave out the held ones.
+		maps.Copy(tx.attempts, d.attempts)
+		maps.DeleteFunc(tx.attempts, func(_ int32, a failures.Attempt) bool { return !a.Postponed() })
 	}
 	if tx.owed.Reopens {
 		tx.attempts.Renew()
@@ -104,9 +127,31 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 			delete(tx.attempts, id)
 		}
 	}
-	if !maps.Equal(tx.attempts, d.attempts) {
+	// The holds from Attempts.WithAbandoned are only in memory until a retry replaces their source.
+	if tx.owed.Reopens || !maps.Equal(tx.attempts, d.attempts) {
 		tx.Attempts = tx.attempts.Encode()
 	}
+}
+
+// heldSince returns record.Change.HeldSince for a transaction.
+func (c *committer) heldSince(tx *transaction) time.Time {
+	if tx.owed.To != owed.Running || !tx.attempts.HasHeld() {
+		return time.Time{}
+	}
+	return cmp.Or(c.data.rec.Summary().HeldSince, c.engine.opts.Clock.Now())
+}
+
+// releaseHeld returns the attempts that start those of some activities that are still held.
+func (d *mutableState) releaseHeld(ids []int32) (released failures.Attempts) {
+	if len(ids) > 0 {
+		released = make(failures.Attempts)
+	}
+	for _, id := range ids {
+		if a := d.attempts[id]; a.Postponed() {
+			released[id] = a.Start()
+		}
+	}
+	return released
 }
 
 // forgetPaused stops waiting for the activities whose attempts are paused.

@@ -41,6 +41,7 @@ func (c *committer) commit(next change) error {
 		}
 	}
 	tx.Unpublished = c.unpublishedAfter(&tx)
+	tx.HeldSince = c.heldSince(&tx)
 	reusesID := tx.Reset && d.index.Ended != nil
 	if !d.rec.Exists() || reusesID {
 		defer c.checkFirstCommit(time.Now())

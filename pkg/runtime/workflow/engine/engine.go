@@ -376,14 +376,15 @@ func (e *Engine) mustLoad(id string) bool {
 // caller holds mu, so either Release finds the new instance, or Owns is false already.
 func (e *Engine) instanceFor(id string) *instance {
 	in := e.instances[id]
-	if in == nil && e.ctx.Err() == nil && e.owns(id) {
+	if in == nil && e.ctx.Err() == nil && e.Owns(id) {
 		in = newInstance(e, id)
 		e.instances[in.id] = in
 	}
 	return in
 }
 
-func (e *Engine) owns(id string) bool { return recoveryTarget{e}.Owns(e.workflowType, id) }
+// Owns reports whether placement gives an instance to this sidecar.
+func (e *Engine) Owns(id string) bool { return recoveryTarget{e}.Owns(e.workflowType, id) }
 
 // remove forgets an instance. The caller holds mu.
 func (e *Engine) remove(in *instance) {

@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,6 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
 )
@@ -53,6 +58,17 @@ func comeBackBesideChild(c *dotnet.Context, charge *dotnet.Task) error {
 	return c.WhenAll(charge)
 }
 
+// comeBackUnseen waits for the charge in a way that no replay shows.
+func comeBackUnseen(c *dotnet.Context, charge *dotnet.Task) error {
+	c.WhenAny(charge)
+	return c.WhenAll(c.Wait("go"))
+}
+
+func comeBackAfterEvent(c *dotnet.Context, charge *dotnet.Task) error {
+	c.WhenAny(c.Wait("go"))
+	return c.WhenAll(charge)
+}
+
 func TestAPausedLoserOfARaceGoesOnOnceTheCodeWaitsForIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		rest func(c *dotnet.Context, charge *dotnet.Task) error
@@ -65,10 +81,6 @@ func TestAPausedLoserOfARaceGoesOnOnceTheCodeWaitsForIt(t *testing.T) {
 		"in a fan-out": {func(c *dotnet.Context, charge *dotnet.Task) error {
 			return c.WhenAll(charge, c.CallChild("cancel", "i1", ""))
 		}, 2 * time.Minute, 2},
-		"in a way that no replay shows": {func(c *dotnet.Context, charge *dotnet.Task) error {
-			c.WhenAny(charge)
-			return c.WhenAll(c.CreateTimer(time.Second))
-		}, 11 * time.Minute, 2},
 		"the workflow ends": {func(*dotnet.Context, *dotnet.Task) error { return nil }, time.Minute, 1},
 		"an activity cancels the order": {func(c *dotnet.Context, _ *dotnet.Task) error {
 			return c.WhenAll(c.CallActivity("install", ""))
@@ -163,7 +175,230 @@ func TestAPausedLoserOfARaceSurvivesEveryFault(t *testing.T) {
 			env.failBesidePausedCharge("stall")
 			env.retry("i")
 			arm(env)
-			assert.Equal(t, "COMPLETED", env.status("i", 5*time.Minute), "the postponement must not run to its limit")
+			assert.Equal(t, "COMPLETED", env.status("i", 5*time.Minute))
 		})
 	})
+}
+
+// records returns a store that has seen nothing of the sidecar's work.
+func (env *environment) records() *record.Store {
+	return record.New(env.current.Load(), workflowType, record.Options{})
+}
+
+// listed returns the instances of a list.
+func (env *environment) listed(list record.DueList) (all []record.Summary) {
+	require.NoError(env.t, env.records().Agenda().Walk(env.t.Context(), list, func(string) bool { return true }, func(s record.Summary) bool {
+		all = append(all, s)
+		return true
+	}))
+	return all
+}
+
+func (env *environment) force(id string) workflowapi.Retried {
+	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{Force: true})
+	require.NoError(env.t, err)
+	return done
+}
+
+func TestAHeldActivityIsListedUntilItIsForced(t *testing.T) {
+	besideTimer := func(c *dotnet.Context, charge *dotnet.Task) error {
+		c.CreateTimer(1000 * time.Hour)
+		return comeBackUnseen(c, charge)
+	}
+	for alarms, rest := range []func(*dotnet.Context, *dotnet.Task) error{comeBackUnseen, besideTimer} {
+		for _, noIndex := range []bool{false, true} {
+			withSDK(t, afterRace("timer", rest), nil, func(t *testing.T, env *environment) {
+				env.noIndex.Store(noIndex)
+				env.failBesidePausedCharge("fail")
+				require.Empty(t, env.listed(record.ListHeld))
+				retried := time.Now()
+				assert.Equal(t, []string{"charge"}, env.force("i").Held, "force releases nothing at an instance with an error")
+				time.Sleep(time.Minute)
+				require.NoError(t, env.raise("i", "other", `"1"`))
+				env.restart()
+				require.Equal(t, "RUNNING", env.status("i", 2*time.Hour))
+				assert.Len(t, env.reminders(), alarms, "a hold needs no reminder")
+				assert.Len(t, env.listed(record.ListAlarms), alarms)
+				held := env.listed(record.ListHeld)
+				require.Len(t, held, 1)
+				assert.WithinDuration(t, retried, held[0].HeldSince, time.Second)
+				assert.Equal(t, 1, env.runsOf("charge"))
+				env.force("i")
+				assert.Empty(t, env.listed(record.ListHeld))
+			})
+		}
+	}
+}
+
+func TestForceStartsAnActivityWhoseWaitNoReplayShows(t *testing.T) {
+	withSDK(t, afterRace("timer", comeBackUnseen), nil, func(t *testing.T, env *environment) {
+		env.failBesidePausedCharge("fail")
+		env.retry("i")
+		require.Equal(t, "RUNNING", env.status("i", 24*time.Hour))
+		assert.Contains(t, env.retry("i").Message, `the held activity "charge"; --force`)
+		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}}, env.force("i"))
+		require.NoError(t, env.raise("i", "go", `"1"`))
+		assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
+		assert.Equal(t, 2, env.runsOf("charge"))
+	})
+}
+
+func TestARecoveryOfACompletedInstanceLeavesOutItsHeldActivity(t *testing.T) {
+	withUnawaitedStep := func(c *dotnet.Context, _ *dotnet.Task) error {
+		c.CallActivity("install", `"install"`)
+		return nil
+	}
+	withSDK(t, afterRace("timer", withUnawaitedStep), nil, func(t *testing.T, env *environment) {
+		env.failBesidePausedCharge("fail")
+		env.retry("i")
+		require.Eventually(t, func() bool { return env.runsOf("install") == 1 }, time.Hour, time.Second)
+		require.Equal(t, "COMPLETED", env.status("i", 0))
+		env.restart()
+		time.Sleep(time.Hour)
+		assert.Equal(t, []int{2, 1}, []int{env.runsOf("install"), env.runsOf("charge")})
+	})
+}
+
+// withOrder runs a test with the workflow "w", which awaits a step until a deadline, and otherwise calls an activity.
+func withOrder(t *testing.T, step string, deadline time.Duration, otherwise string, test func(*testing.T, *environment)) {
+	t.Helper()
+	workflows := dotnet.Workflows{"w": func(c *dotnet.Context, _ string) (string, error) {
+		payment := c.CallActivity(step, `"step"`)
+		if c.WhenAny(payment, c.CreateTimer(deadline)) == payment {
+			return `"paid"`, c.WhenAll(payment)
+		}
+		if err := c.WhenAll(c.CallActivity(otherwise, "")); err != nil {
+			return "", err
+		}
+		if answer, _ := c.Await(c.Wait("go")); answer == `"wait"` {
+			return `"paid late"`, c.WhenAll(payment)
+		}
+		return `"canceled"`, nil
+	}}
+	withSDK(t, func(past, news []*protos.HistoryEvent, _ replay) *protos.WorkflowResponse {
+		return workflows.Turn(&protos.WorkflowRequest{InstanceId: "i", PastEvents: past, NewEvents: news})
+	}, nil, test)
+}
+
+func TestARetryAfterADeadlineRunsTheBranchOfTheDeadline(t *testing.T) {
+	for _, onFailure := range []string{"stall", "fail"} {
+		withOrder(t, "charge", time.Hour, "reserve", func(t *testing.T, env *environment) {
+			env.afterOutage("w", onFailure)
+			time.Sleep(2 * time.Hour)
+			assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Held: []string{"charge"}}, env.retry("i"))
+			time.Sleep(time.Hour)
+			require.NoError(t, env.raise("i", "go", `"cancel"`))
+			assert.Equal(t, `"canceled"`, env.output("i"))
+			assert.Equal(t, 1, env.runsOf("step"))
+		})
+	}
+}
+
+func TestAReleasedActivityJoinsItsRun(t *testing.T) {
+	withOrder(t, "install", time.Second, "charge", func(t *testing.T, env *environment) {
+		env.afterOutage("w", "fail")
+		require.Equal(t, []string{"install"}, env.retry("i").Held)
+		require.NoError(t, env.raise("i", "go", `"wait"`))
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+		assert.Equal(t, 1, env.runsOf("step"))
+	})
+}
+
+func TestAHoldOutlastsTheFailureOfAnEarlierRun(t *testing.T) {
+	withOrder(t, "invoice", time.Second, "charge", func(t *testing.T, env *environment) {
+		env.afterOutage("w", "fail")
+		require.Equal(t, []string{"invoice"}, env.retry("i").Held)
+		time.Sleep(time.Second)
+		env.outage.begin(3, "fail")
+		time.Sleep(5 * time.Hour)
+		env.outage.end()
+		assert.Equal(t, 1, env.runsOf("step"))
+		require.NoError(t, env.raise("i", "go", `"wait"`))
+		assert.Equal(t, "COMPLETED", env.status("i", 10*time.Minute))
+		assert.Equal(t, 2, env.runsOf("step"))
+	})
+}
+
+// retryAsFormerRelease leaves the instance of afterRace as f2b275d0 has stored it after a retry, and restarts the sidecar.
+func (env *environment) retryAsFormerRelease(reopening string, attempts func() failures.Attempts) {
+	env.failBesidePausedCharge("fail")
+	env.retry("i")
+	require.Equal(env.t, "RUNNING", env.status("i", time.Hour))
+	records := env.records()
+	rec, err := records.Load(env.t.Context(), "i")
+	require.NoError(env.t, err)
+	stored := attempts()
+	change := record.Change{Past: slices.Clone(rec.History), Attempts: stored.Encode(), Working: true}
+	if due := stored.FirstDue(); !due.IsZero() {
+		change.Alarm = reminders.NewAlarm(due, true)
+	}
+	at := slices.IndexFunc(rec.History, workflowhistory.IsReopening)
+	change.Past[at] = &protos.HistoryEvent{EventId: -1, Timestamp: rec.History[at].GetTimestamp(), EventType: rec.History[at].GetEventType()}
+	workflowhistory.AddField(change.Past[at], 10022, 1, []byte(reopening))
+	require.NoError(env.t, records.Commit(env.t.Context(), rec, change))
+	env.restart()
+	require.NoError(env.t, env.engine().Recover(env.t.Context(), "i"))
+}
+
+func TestAStoredAbandonedActivityRunsOnlyOnceTheCodeWaitsForIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		failed, charges int
+	}{"it is left out": {0, 1}, "a later retry has resumed it": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			withSDK(t, afterRace("timer", comeBackAfterEvent), nil, func(t *testing.T, env *environment) {
+				env.retryAsFormerRelease(`{"count":1,"abandoned":{"0":0}}`, func() failures.Attempts {
+					if c.failed == 0 {
+						return nil
+					}
+					return failures.Attempts{0: {Failed: c.failed, Exempt: c.failed}}
+				})
+				require.Equal(t, "RUNNING", env.status("i", 24*time.Hour))
+				assert.Equal(t, c.charges, env.runsOf("charge"))
+				require.NoError(t, env.raise("i", "go", `"1"`))
+				assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
+				assert.Equal(t, 2, env.runsOf("charge"))
+			})
+		})
+	}
+}
+
+func TestAStoredAbandonedActivityOutlastsTheNextRetry(t *testing.T) {
+	failsAgain := func(c *dotnet.Context, charge *dotnet.Task) error {
+		c.WhenAny(c.Wait("fail"))
+		if err := c.WhenAll(c.CallActivity("invoice", "")); err != nil {
+			return err
+		}
+		return comeBackAfterEvent(c, charge)
+	}
+	withSDK(t, afterRace("timer", failsAgain), nil, func(t *testing.T, env *environment) {
+		env.retryAsFormerRelease(`{"count":1,"abandoned":{"0":0}}`, func() failures.Attempts { return nil })
+		env.outage.begin(1, "fail")
+		require.NoError(t, env.raise("i", "fail", `"1"`))
+		require.Equal(t, "FAILED", env.status("i", time.Hour))
+		env.outage.end()
+		assert.Equal(t, []string{"charge"}, env.retry("i").Held)
+		env.restart()
+		require.Equal(t, "RUNNING", env.status("i", time.Hour))
+		assert.Equal(t, 1, env.runsOf("charge"))
+	})
+}
+
+func TestAStoredPostponementEndsAtAWaitOrAtItsTime(t *testing.T) {
+	for _, waits := range []bool{false, true} {
+		withSDK(t, afterRace("timer", comeBackAfterEvent), nil, func(t *testing.T, env *environment) {
+			env.retryAsFormerRelease(`{"count":1}`, func() failures.Attempts {
+				return failures.Attempts{0: {Failed: 1, Exempt: 1, Due: time.Now().Add(10 * time.Minute).Truncate(time.Millisecond)}}
+			})
+			time.Sleep(5 * time.Minute)
+			assert.Equal(t, workflowapi.RefusedNothing, env.retry("i").Refused)
+			require.Equal(t, 1, env.runsOf("charge"))
+			if waits {
+				require.NoError(t, env.raise("i", "go", `"1"`))
+				assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
+			} else {
+				assert.Equal(t, "RUNNING", env.status("i", 6*time.Minute))
+			}
+			assert.Equal(t, 2, env.runsOf("charge"))
+		})
+	}
 }

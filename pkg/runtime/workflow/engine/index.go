@@ -31,10 +31,9 @@ type historyIndex struct {
 	deliveries deliveries
 	// hasStarting says that the history has a starting event.
 	hasStarting bool
-	// retries counts the reopenings. The last one has given retriedChildren and abandoned, and the steps below retriedSteps precede it.
+	// retries counts the reopenings. The last one has given retriedChildren, and the steps below retriedSteps precede it.
 	retries         int
 	retriedChildren map[int32]int64
-	abandoned       map[int32]int
 	retriedSteps    int32
 	// bytes is the encoded size of the history.
 	bytes int
@@ -84,7 +83,6 @@ func (x *historyIndex) extend(events []*event) {
 		x.addStep(e)
 		for _, r := range workflowhistory.Reopenings(e) {
 			x.retries++
-			x.abandoned = r.Abandoned
 			x.retriedChildren, x.retriedSteps = r.Children, x.steps.NextID()
 		}
 		if s, ok := signalOf(e); ok {

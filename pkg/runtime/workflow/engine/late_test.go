@@ -88,11 +88,8 @@ func TestARetryContinuesPastABackgroundActivityThatHasFailedLate(t *testing.T) {
 	withEachSDK(t, relatives(), func(t *testing.T, env *environment) {
 		env.afterOutage("background", "fail")
 		env.assertStillFailed(env.get("i"))
-		for _, name := range []string{"charge", "invoice"} {
-			require.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{name}}, env.retry("i"))
-			time.Sleep(time.Hour)
-		}
-		assert.Equal(t, "COMPLETED", env.status("i", 0))
+		require.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}, Held: []string{"invoice"}}, env.retry("i"))
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
 		assert.Equal(t, []int{1, 2, 2}, []int{env.runsOf("reserve i"), env.runsOf("charge i"), env.runsOf("invoice i")})
 	})
 }
@@ -113,11 +110,11 @@ func TestARetryContinuesTheAttemptsOfABackgroundActivity(t *testing.T) {
 	for name, c := range map[string]struct {
 		charges      int // With jitter, an attempt begins every 0.75 seconds. Each invoice takes installTime.
 		invoicePause time.Duration
-		retries      int
+		invoices     int
 	}{
-		"its first attempt fails late": {1, time.Hour, 1},
-		"it pauses at the failure":     {100, time.Hour, 1},
-		"its last attempt fails late":  {100, time.Millisecond, 2},
+		"its first attempt fails late": {1, time.Hour, 2},
+		"it pauses at the failure":     {100, time.Hour, 2},
+		"its last attempt fails late":  {100, time.Millisecond, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withEachSDK(t, relatives(), func(t *testing.T, env *environment) {
@@ -131,12 +128,9 @@ func TestARetryContinuesTheAttemptsOfABackgroundActivity(t *testing.T) {
 				env.assertStillFailed(env.get("i"))
 				env.outage.end()
 				env.restart()
-				for range c.retries {
-					require.Empty(t, env.retry("i").Message)
-					time.Sleep(10 * time.Minute)
-				}
-				assert.Equal(t, "COMPLETED", env.status("i", 0))
-				assert.Equal(t, 1+c.retries, env.runsOf("invoice i"))
+				require.Empty(t, env.retry("i").Message)
+				assert.Equal(t, "COMPLETED", env.status("i", 10*time.Minute))
+				assert.Equal(t, c.invoices, env.runsOf("invoice i"))
 			})
 		})
 	}

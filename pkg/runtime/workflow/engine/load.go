@@ -93,7 +93,7 @@ func (in *instance) load() error {
 		in.engine.opts.Log.Warn("the stored attempts of a workflow instance cannot be read, so its activities begin again with their first attempts",
 			"instance", in.id, "error", err)
 	}
-	d.load(rec, attempts, in.engine.Verify(rec, damage))
+	d.load(rec, attempts.WithAbandoned(rec.History), in.engine.Verify(rec, damage))
 	in.guard.Distrust()
 	in.outbox.restore(changed)
 	in.mustReload = false

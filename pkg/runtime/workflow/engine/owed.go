@@ -13,7 +13,7 @@ import (
 func (d *mutableState) phase() owed.Phase { return owed.PhaseOf(d.index.Progress, d.rec.Ticket()) }
 
 func (d *mutableState) owed() owed.Record {
-	return owed.Record{History: d.rec.History, Steps: &d.index.steps, Attempts: d.attempts, Abandoned: d.index.abandoned, Waiting: d.waiting}
+	return owed.Record{History: d.rec.History, Steps: &d.index.steps, Attempts: d.attempts, Waiting: d.waiting}
 }
 
 // work returns what the instance has to finish. Without a record, only what it has sent is known.

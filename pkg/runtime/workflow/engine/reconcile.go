@@ -27,7 +27,7 @@ func (e *Engine) Recovery() *recovery.Controller { return e.recovery }
 type recoveryTarget struct{ e *Engine }
 
 func (t recoveryTarget) ReconcileInstance(ctx context.Context, id string, full bool) (err error) {
-	if !full && t.e.owns(id) {
+	if !full && t.e.Owns(id) {
 		err = t.e.reconcileHere(ctx, id)
 	} else {
 		err = t.e.call(ctx, address{id: id, expectation: expectation{onlyWork: !full}}, methodRecover, nil, nil)

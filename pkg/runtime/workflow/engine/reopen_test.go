@@ -54,8 +54,17 @@ func relatives() map[string]task.Workflow {
 		"saga": func(c *task.WorkflowContext) (any, error) {
 			return nil, errors.Join(child(c, "order", "1").Await(nil), call(c, "refund").Await(nil))
 		},
-		"aboveSaga": func(c *task.WorkflowContext) (any, error) { return nil, child(c, "saga", "1").Await(nil) },
-		"catches":   func(c *task.WorkflowContext) (any, error) { return child(c, "order", "1").Await(nil) == nil, nil },
+		"aboveSaga":   func(c *task.WorkflowContext) (any, error) { return nil, child(c, "saga", "1").Await(nil) },
+		"catches":     func(c *task.WorkflowContext) (any, error) { return child(c, "order", "1").Await(nil) == nil, nil },
+		"catchesSaga": func(c *task.WorkflowContext) (any, error) { return child(c, "saga", "1").Await(nil) == nil, nil },
+		"catchesPair": func(c *task.WorkflowContext) (any, error) { return child(c, "pair", "1").Await(nil) == nil, nil },
+		"inTurn": func(c *task.WorkflowContext) (any, error) {
+			first, second := child(c, "order", "1"), child(c, "order", "2")
+			if err := first.Await(nil); err != nil {
+				return nil, err
+			}
+			return nil, second.Await(nil)
+		},
 		"patient": func(c *task.WorkflowContext) (any, error) {
 			order := child(c, "order", "1")
 			return nil, errors.Join(c.CreateTimer(time.Second).Await(nil), call(c, "remind").Await(nil), order.Await(nil))
@@ -166,18 +175,15 @@ func TestARetryAwaitsTheStepsThatWereOpen(t *testing.T) {
 	}
 }
 
-func TestAnAbandonedActivityRunsOnlyOnceTheCodeWaitsForIt(t *testing.T) {
+func TestAnInterruptedActivityRunsOnceTheCodeWaitsForIt(t *testing.T) {
 	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
 		env.afterOutage("comesBack", "fail")
 		env.restart()
 		require.Equal(t, "FAILED", env.status("i", time.Second))
-		assert.Equal(t, []string{"charge"}, env.retry("i").Activities)
+		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}, Held: []string{"install"}}, env.retry("i"))
 		env.restart()
-		require.Equal(t, "RUNNING", env.status("i", time.Hour))
-		assert.Equal(t, 1, env.runsOf("install i"))
-		assert.Equal(t, []string{"install"}, env.retry("i").Activities)
-		assert.Equal(t, workflowapi.RefusedNothing, env.retry("i").Refused)
 		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+		assert.Equal(t, 2, env.runsOf("install i"))
 	})
 }
 
@@ -186,6 +192,16 @@ func TestAChildContinuesIfItsParentWaitsForItAfterATimer(t *testing.T) {
 		withEachSDK(t, relatives(), func(t *testing.T, env *environment) {
 			env.afterOutage("patient", onFailure)
 			require.Empty(t, env.retry("i1").Message)
+			assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
+		})
+	}
+}
+
+func TestOneRetryContinuesTheChildrenThatAParentAwaitsInTurn(t *testing.T) {
+	for _, onFailure := range []string{"fail", "stall"} {
+		withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+			env.afterOutage("inTurn", onFailure)
+			assert.Equal(t, []string{"i1", "i2"}, env.retry("i").Children)
 			assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
 		})
 	}
@@ -260,13 +276,18 @@ func TestARetryIgnoresRepeatedFailures(t *testing.T) {
 }
 
 func TestRelativesRefuseARetry(t *testing.T) {
-	for _, c := range []struct{ workflow, onFailure, purged, id, want string }{
-		{"saga", "fail", "", "i1", `its parent i cannot continue with it, because it has begun the activity "refund"`},
-		{"aboveSaga", "fail", "", "i", `its child i1 cannot continue, because it has begun the activity "refund"`},
-		{"catches", "fail", "", "i1", "it has received the child's error"},
-		{"impatient", "stall", "", "i1", "it may no longer wait for the child; --force"},
-		{"root", "fail", "i12", "i", "its child i12 cannot continue, because it has been purged"},
-		{"root", "fail", "i", "i11", "its parent i cannot continue with it, because it has been purged"},
+	for _, c := range []struct {
+		workflow, onFailure, purged, id, want string
+		needsForce                            bool
+	}{
+		{"saga", "fail", "", "i1", `its parent i cannot continue with it, because it has begun the activity "refund"`, true},
+		{"aboveSaga", "fail", "", "i", `its child i1 cannot continue, because it has begun the activity "refund"`, false},
+		{"catches", "fail", "", "i1", "it has received the child's error, and has completed; --force", true},
+		{"catchesSaga", "fail", "", "i1", `it has begun the activity "refund"`, false},
+		{"catchesPair", "fail", "i12", "i1", "it has received the child's error", false},
+		{"impatient", "stall", "", "i1", "it may no longer wait for the child; --force", true},
+		{"root", "fail", "i12", "i", "its child i12 cannot continue, because it has been purged", false},
+		{"root", "fail", "i", "i11", "its parent i cannot continue with it, because it has been purged", true},
 	} {
 		withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
 			env.afterOutage(c.workflow, c.onFailure)
@@ -275,11 +296,18 @@ func TestRelativesRefuseARetry(t *testing.T) {
 				require.NoError(t, err)
 			}
 			operations := env.operations.Load()
-			assert.Contains(t, env.retry(c.id).Message, c.want)
+			refusal := env.retry(c.id)
+			assert.Contains(t, refusal.Message, c.want)
+			assert.Equal(t, c.needsForce, refusal.NeedsForce, c)
+			assert.Equal(t, c.needsForce, strings.Contains(refusal.Message, "--force"), c)
 			assert.Equal(t, operations, env.operations.Load())
 			forced, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Force: true})
 			require.NoError(t, err)
-			assert.Equal(t, c.onFailure == "stall", forced.Refused == "")
+			require.Equal(t, c.needsForce, forced.Refused == "", c)
+			if c.needsForce {
+				assert.Equal(t, "COMPLETED", env.status(c.id, time.Minute), c)
+				assert.Empty(t, forced.Parent)
+			}
 		})
 	}
 }

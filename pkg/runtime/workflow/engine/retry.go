@@ -92,6 +92,14 @@ func (e *Engine) requestRetry(ctx context.Context, id string, req reopen.Request
 			return workflowapi.Retried{Refused: workflowapi.RefusedStillFails, Message: status.Convert(err).Message()}, nil
 		}
 	}
+	if res.Refused == workflowapi.RefusedParent && !req.Force {
+		// The child's own children may refuse too, so only a dry run can promise that.
+		forced, err := retryOwner{e: e}.Call(ctx, "", id, reopen.Request{DryRun: true, Brief: req.Brief, Force: true})
+		res.NeedsForce = err == nil && forced.Refused == ""
+	}
+	if res.NeedsForce {
+		res.Message += "; --force continues the child without its parent"
+	}
 	if res.Refused != "" {
 		res.Message = fmt.Sprintf("the workflow instance %s cannot be retried, because %s", id, res.Message)
 	}
@@ -270,9 +278,9 @@ func (in *instance) commitRetry(r *reopen.Commit) error {
 	return in.committer.commit(c)
 }
 
-// awaitsPostponed reports whether the code waits for a postponed activity after a turn. Any goroutine may call it.
-func (e *Engine) awaitsPostponed(ctx context.Context, req *protos.WorkflowRequest, attempts failures.Attempts) (bool, error) {
-	return reopen.AwaitsPostponed(reopen.Instance{
+// findAwaited returns the IDs of the held activities for which the code waits after a turn. Any goroutine may call it.
+func (e *Engine) findAwaited(ctx context.Context, req *protos.WorkflowRequest, attempts failures.Attempts) ([]int32, error) {
+	return reopen.Awaited(reopen.Instance{
 		History: req.GetPastEvents(), Inbox: req.GetNewEvents()[1:], Attempts: attempts, Now: e.opts.Clock.Now(), Replay: e.replayOf(ctx, req),
 	})
 }

@@ -24,7 +24,7 @@ type change struct {
 	saveRest bool
 	// overflows says that the store has refused the late events of a change that fails the instance.
 	overflows bool
-	// sent has the attempts of activities that begin with the change.
+	// sent has the attempts of activities that begin with the change, or that it holds.
 	sent failures.Attempts
 }
 

@@ -50,8 +50,8 @@ type turn struct {
 	receipts    []workflowhistory.Receipt
 	// overtakes says that the response is the same as with the backlog that its results have overtaken.
 	overtakes bool
-	// awaitsPostponed says that the code has come to wait for an activity that a retry has postponed.
-	awaitsPostponed bool
+	// awaited has the IDs of the held activities for which the code has come to wait.
+	awaited []int32
 	// discarded are the starting events that the executions in continued have neither consumed nor carried over.
 	discarded []*event
 }
@@ -139,16 +139,16 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		if err == nil && t.hasStarting {
 			receipts, err = r.engine.findReceipts(t.ctx, workflow, ran)
 		}
-		var awaitsPostponed bool
-		if err == nil && len(t.continued) == 0 {
-			awaitsPostponed, err = r.engine.awaitsPostponed(t.ctx, t.request, attempts)
+		var awaited []int32
+		if err == nil && len(t.continued) == 0 && attempts.HasPostponed() {
+			awaited, err = r.engine.findAwaited(t.ctx, t.request, attempts)
 		}
 		r.mailbox.post(func() {
 			t.ready = true
 			t.response = response
 			t.receipts = receipts
 			t.overtakes = overtakes
-			t.awaitsPostponed = awaitsPostponed
+			t.awaited = awaited
 			t.err = err
 		})
 	})
@@ -323,9 +323,7 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 	}
 	next := take(t.offer)
 	next.Change = c
-	if t.awaitsPostponed {
-		next.sent = r.data.attempts.EndPostponements()
-	}
+	next.sent = r.data.releaseHeld(t.awaited)
 	err := r.committer.commit(next)
 	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
 		// All events from outside are stored already, so the worker's response is what the store refuses.

@@ -69,7 +69,7 @@ type Facts struct {
 	OnlyAwaited bool
 	// TimeLimit returns the time limit of an activity of the instance's app, or 0. Nil means that this is not known.
 	TimeLimit func(activity string) time.Duration
-	// Attempts has the activities that have failed before, by the IDs of their events.
+	// Attempts has the activities that have failed before or are held, by the IDs of their events.
 	Attempts map[int32]workflowapi.Attempt
 	// Retry is the result of a dry run of a retry, or nil if that is unknown.
 	Retry *workflowapi.Retried
@@ -124,7 +124,6 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	races := f.races()
 	lost := races.Lost()
 	retries := f.retries()
-	abandoned := workflowhistory.LastAbandoned(f.History)
 	open, timeouts := f.openSteps()
 	open = slices.DeleteFunc(open, func(e *event) bool {
 		_, troubled := troubles[e.GetEventId()] // A wrong guess must not hide why an instance hangs.
@@ -133,11 +132,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	for _, e := range open {
 		w := f.ofStep(e, retries.Of(e.GetEventId()))
 		if attempt, ok := f.Attempts[e.GetEventId()]; ok {
-			w = f.ofAttempt(w, attempt, progress.Stall != nil)
-		}
-		if abandoned.LeavesOut(e.GetEventId(), f.Attempts[e.GetEventId()].Number-1) {
-			w.What += " (the last retry has left it out, because the workflow did not wait for it)"
-			w.Remedy = "if the workflow needs its result after all: " + Command("retry", f.ID)
+			w = f.ofAttempt(w, attempt, progress)
 		}
 		t, troubled := troubles[e.GetEventId()]
 		// An activity is also queued while its app has no replica, which is no matter of slots.

@@ -21,22 +21,31 @@ func (f *Facts) ofUncaughtError(failure *protos.TaskFailureDetails, since time.T
 
 const afterTheStall = "it runs only if the stalled instance goes on"
 
-// ofAttempt changes the wait for an activity that has failed before.
-func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, stalled bool) wait {
+// ofAttempt changes the wait for an activity that has failed before, or is held.
+func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, progress workflowhistory.Progress) wait {
 	w.Attempt = a
 	w.What = "the activity " + w.Name + suffix(" in the app ", w.AppID) + fmt.Sprintf(", attempt %d", a.Number)
 	if a.Max > 0 {
 		w.What += fmt.Sprintf(" of %d", a.Max)
 	}
-	if !a.Next.IsZero() && stalled {
+	startNow := Command("retry", f.ID)
+	if a.Postponed {
+		w.What += ", held since the last retry"
+		startNow += " --force"
+	}
+	if progress.After(f.Inbox).Suspension != nil {
+		startNow = "first " + Command("resume", f.ID)
+	}
+	switch {
+	case a.Next.IsZero() && !a.Postponed:
+	case progress.Stall != nil:
 		w.Attempt.Next = time.Time{}
 		w.Remedy = afterTheStall
-	} else if !a.Next.IsZero() {
+	case a.Next.IsZero():
+		w.Remedy = "it starts once a replay shows that the workflow waits for it; to start all held activities now: " + startNow
+	default:
 		w.Until = a.Next
-		w.Remedy = "the sidecar starts it by itself; to start it now: " + Command("retry", f.ID)
-		if a.Postponed {
-			w.Remedy = "it had lost a race at the last retry; the sidecar starts it by itself, and earlier if the workflow comes to wait for it"
-		}
+		w.Remedy = "the sidecar starts it by itself; to start it now: " + startNow
 		w = f.checkReminder(w)
 	}
 	if text := cmp.Or(a.LastError, a.LastErrorType); text != "" {

@@ -73,11 +73,13 @@ func (f *Facts) Remedy() string {
 		return refusal
 	case f.CanRerun:
 		return refusal + ". Remove the cause, then continue under a new ID, which changes idempotency keys: " + Command("rerun", f.ID) + " --from-failure"
+	case f.Retry != nil && f.Retry.NeedsForce:
+		return refusal + ". If the child must go on, as for a refund, remove the cause, then: " + retry + " --force" + orGiveUp
 	case reason != "" && progress.Ended == nil:
 		return refusal + ". Deploy code that handles the error" + orGiveUp
 	case reason == workflowapi.RefusedParent:
-		// A fan-out fails only when its last child has ended. A replacement for this child would then run beside its retry.
-		return refusal + ". If the parent fails with this error later, retry the parent, which continues this instance too"
+		// The parent may yet be retried, and a replacement for this child would then run beside it.
+		return refusal
 	case reason != "":
 		return refusal + ". Check what its steps have done, and start a new instance if you still need one"
 	case f.RetryUnknown != "":
@@ -89,14 +91,17 @@ func (f *Facts) Remedy() string {
 }
 
 func effectOf(retry *workflowapi.Retried) string {
-	withParent := suffix(", and continue the parent ", retry.Parent)
+	rest := suffix(", and continue the parent ", retry.Parent)
+	if len(retry.Held) > 0 {
+		rest += suffix(" (held until the workflow waits for it: ", strings.Join(retry.Held, ", ")) + ")"
+	}
 	switch names := suffix(" ", strings.Join(retry.Activities, ", ")); len(retry.Activities) {
 	case 0:
-		return "continue it with the code that is deployed" + withParent
+		return "continue it with the code that is deployed" + rest
 	case 1:
-		return "remove the cause, then run the activity" + names + " again" + withParent
+		return "remove the cause, then run the activity" + names + " again" + rest
 	default:
-		return "remove the cause, then run the activities" + names + " again" + withParent
+		return "remove the cause, then run the activities" + names + " again" + rest
 	}
 }
 

@@ -1,33 +1,35 @@
 package explain_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-func TestAnActivityThatARetryLeftOutSaysSo(t *testing.T) {
-	history := stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"order"}`, `eventId:0 taskScheduled{name:"ship"}`)
-	facts := explain.Facts{ID: "i", History: append(history, workflowhistory.Reopening{Abandoned: map[int32]int{0: 0}}.Event())}
-	waits, _ := explain.Waits(facts)
-	assert.Contains(t, waits[0].Remedy, "dapr workflow retry i")
-
-	facts.Attempts = map[int32]workflowapi.Attempt{0: {Number: 2}}
-	waits, _ = explain.Waits(facts)
-	assert.NotContains(t, waits[0].What, "left it out")
-}
-
-func TestOnlyAPauseThatARetryEndsRecommendsOne(t *testing.T) {
-	history := stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"order"}`, `eventId:0 taskScheduled{name:"ship"}`)
-	for postponed, want := range map[bool]string{false: "now: dapr workflow retry i$", true: "^it had lost a race[^:]*$"} {
-		attempt := workflowapi.Attempt{Number: 2, Next: stepstest.Minute(10), Postponed: postponed}
-		waits, _ := explain.Waits(explain.Facts{ID: "i", History: history, Attempts: map[int32]workflowapi.Attempt{0: attempt}})
-		assert.Regexp(t, want, waits[0].Remedy)
+func TestAPausedOrHeldActivityNamesTheCommandThatStartsIt(t *testing.T) {
+	paused := workflowapi.Attempt{Number: 2, Next: stepstest.Minute(10)}
+	held := workflowapi.Attempt{Number: 1, Postponed: true}
+	for _, c := range []struct {
+		attempt    workflowapi.Attempt
+		last, want string
+	}{
+		{paused, `workflowStarted{}`, "now: dapr workflow retry i$"},
+		{held, `workflowStarted{}`, "^it starts once a replay shows .* now: dapr workflow retry i --force$"},
+		{workflowapi.Attempt{Number: 2, Next: paused.Next, Postponed: true}, `workflowStarted{}`, "^the sidecar starts it .* now: dapr workflow retry i --force$"},
+		{paused, `executionSuspended{}`, "now: first dapr workflow resume i$"},
+		{held, `executionSuspended{}`, "now: first dapr workflow resume i$"},
+		{held, `executionStalled{}`, "^it runs only if the stalled instance goes on$"},
+	} {
+		history := stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"order"}`, `eventId:0 taskScheduled{name:"ship"}`, c.last)
+		waits, _ := explain.Waits(explain.Facts{ID: "i", History: history, Attempts: map[int32]workflowapi.Attempt{0: c.attempt}})
+		last := waits[len(waits)-1]
+		assert.Regexp(t, c.want, last.Remedy)
+		assert.Equal(t, c.attempt.Postponed, strings.Contains(last.What, "held"))
 	}
 }
 
@@ -38,6 +40,7 @@ func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
 		refund = `eventId:1 taskScheduled{name:"refund"}`
 	)
 	accepted := &workflowapi.Retried{Activities: []string{"ship"}}
+	forced := &workflowapi.Retried{Refused: workflowapi.RefusedParent, Message: "why", NeedsForce: true}
 	refused := func(reason string) *workflowapi.Retried { return &workflowapi.Retried{Refused: reason, Message: "why"} }
 	for want, c := range map[string]struct {
 		last     []string
@@ -47,7 +50,10 @@ func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
 		`the activity ship again: dapr workflow retry i$`:     {last: []string{fails}, retry: accepted},
 		`ship again: dapr workflow retry i; or .* --give-up$`: {last: []string{stalls}, retry: accepted},
 		`^why[^:]*$`: {last: []string{fails}, retry: refused(workflowapi.RefusedOvertaken)},
-		`^why. If the parent fails.*retry the parent`:                           {last: []string{fails}, retry: refused(workflowapi.RefusedParent)},
+		`^why[^:]*: dapr workflow retry i --force$`:                  {last: []string{fails}, retry: forced},
+		`^why[^:]*: dapr workflow retry i --force; or .* --give-up$`: {last: []string{stalls}, retry: forced},
+		`^continue it .*held.*ship.*: dapr workflow retry i$`:        {last: []string{fails}, retry: &workflowapi.Retried{Held: []string{"ship"}}},
+		`^why$`: {last: []string{fails}, retry: refused(workflowapi.RefusedParent)},
 		`^why[^:]*: dapr workflow retry i --give-up$`:                           {last: []string{stalls}, retry: refused(workflowapi.RefusedCompensated)},
 		`^why[^:]*: dapr workflow rerun i --from-failure$`:                      {last: []string{fails}, retry: refused(workflowapi.RefusedOrdered), canRerun: true},
 		`deploy code without it, then: dapr workflow retry i$`:                  {last: []string{fails}, retry: refused(workflowapi.RefusedStillFails)},

@@ -82,7 +82,7 @@ func (f Failed) plan(fatal *protos.TaskFailureDetails, force bool, now time.Time
 		cut--
 	}
 	forgotten := f.History[cut:]
-	plan, err := reopen.Decide(reopen.Instance{History: f.History, Now: now, Replay: f.Replay})
+	plan, err := reopen.Decide(reopen.Instance{History: f.History, Now: now, Replay: f.Replay, ForRerun: true})
 	isRefused := errors.As(err, new(*reopen.Refusal))
 	// If no step has failed, a replay would only tell whether the code is fixed. So such a rerun needs no worker.
 	skipsReplay := f.Replay == nil || !slices.ContainsFunc(f.History, failures.Is)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 const (
@@ -22,7 +24,11 @@ const (
 	version = 1
 )
 
-// Attempt is the current or the next attempt of an activity that has failed before.
+// heldUntil is the Due of a held activity. A sidecar that knows no holds takes it for a long postponement, and so also starts
+// the activity once the code waits for it.
+var heldUntil = time.Date(2200, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// Attempt is the current or the next attempt of an activity that has failed before, or that a manual retry has held.
 type Attempt struct {
 	// Failed counts the earlier attempts, and so identifies this one. Exempt of them came before the last manual retry, and
 	// do not count for maxAttempts.
@@ -37,8 +43,24 @@ type Attempt struct {
 // Paused reports whether the attempt waits for its time.
 func (a Attempt) Paused() bool { return !a.Due.IsZero() }
 
-// Postponed reports whether a manual retry has prolonged the pause. Any other pause follows a failure since that retry.
-func (a Attempt) Postponed() bool { return a.Paused() && a.Exempt == a.Failed }
+// Held reports whether the pause has no time limit, because the code did not wait for the activity at a manual retry.
+func (a Attempt) Held() bool { return a.Due.Equal(heldUntil) }
+
+// Postponed reports whether the pause ends once the code waits for the activity. That is so for a hold, and for the limited
+// pause that the retry of an older sidecar has set. Any other pause follows a failure since the last retry.
+func (a Attempt) Postponed() bool { return a.Held() || a.Paused() && a.Exempt == a.Failed }
+
+// Hold returns the attempt as a held one.
+func (a Attempt) Hold() Attempt {
+	a.Due = heldUntil
+	return a
+}
+
+// Start returns the attempt without its pause or hold.
+func (a Attempt) Start() Attempt {
+	a.Due = time.Time{}
+	return a
+}
 
 // Next returns the attempt that follows a TaskFailed, without a pause.
 func (a Attempt) Next(failed *protos.HistoryEvent) Attempt {
@@ -49,36 +71,66 @@ func (a Attempt) Next(failed *protos.HistoryEvent) Attempt {
 	}
 }
 
-// Attempts has the attempts of an instance, by the IDs of their TaskScheduled events. A first attempt has no entry.
+// Attempts has the attempts of an instance, by the IDs of their TaskScheduled events. A first attempt has no entry, unless it was held.
 type Attempts map[int32]Attempt
 
-// FirstDue returns when the first pause ends, or zero if there is none.
+// FirstDue returns when the first pause ends, or zero if there is none. A hold does not count.
 func (all Attempts) FirstDue() (first time.Time) {
 	for _, a := range all {
-		if a.Paused() && (first.IsZero() || a.Due.Before(first)) {
+		if a.Paused() && !a.Held() && (first.IsZero() || a.Due.Before(first)) {
 			first = a.Due
 		}
 	}
 	return first
 }
 
-// EndPauses returns the paused attempts whose time hasCome accepts, without their pauses.
+// EndPauses returns the paused attempts whose time hasCome accepts, without their pauses. It ends no hold.
 func (all Attempts) EndPauses(hasCome func(time.Time) bool) Attempts {
 	ended := make(Attempts)
 	for id, a := range all {
-		if a.Paused() && hasCome(a.Due) {
-			a.Due = time.Time{}
-			ended[id] = a
+		if a.Paused() && !a.Held() && hasCome(a.Due) {
+			ended[id] = a.Start()
 		}
 	}
 	return ended
 }
 
-// EndPostponements returns the postponed attempts, without their pauses.
-func (all Attempts) EndPostponements() Attempts {
-	ended := maps.Clone(all)
-	maps.DeleteFunc(ended, func(_ int32, a Attempt) bool { return !a.Postponed() })
-	return ended.EndPauses(func(time.Time) bool { return true })
+// HasPostponed reports whether some attempt is Postponed. It allocates nothing, because each turn asks.
+func (all Attempts) HasPostponed() bool { return all.has(Attempt.Postponed) }
+
+// HasHeld reports whether some attempt is Held.
+func (all Attempts) HasHeld() bool { return all.has(Attempt.Held) }
+
+func (all Attempts) has(matches func(Attempt) bool) bool {
+	for _, a := range all {
+		if matches(a) {
+			return true
+		}
+	}
+	return false
+}
+
+// WithAbandoned adds a hold for each open activity that the last retry has abandoned, as only an older sidecar does. It may
+// change all. The hold counts as a further attempt, because that is what ends an abandonment for such a sidecar too.
+func (all Attempts) WithAbandoned(history []*protos.HistoryEvent) Attempts {
+	abandoned := workflowhistory.LastAbandoned(history)
+	if len(abandoned) == 0 {
+		return all
+	}
+	var steps workflowhistory.Steps
+	for _, e := range history {
+		steps.Add(e)
+	}
+	if all == nil {
+		all = make(Attempts)
+	}
+	for id, failed := range abandoned {
+		step, exists := steps.Get(id)
+		if exists && !step.Done && abandoned.LeavesOut(id, all[id].Failed) {
+			all[id] = Attempt{Failed: failed + 1, Exempt: failed + 1}.Hold()
+		}
+	}
+	return all
 }
 
 // Renew grants each activity all its attempts again.

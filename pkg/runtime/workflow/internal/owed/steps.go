@@ -15,8 +15,6 @@ type Record struct {
 	History  []*protos.HistoryEvent
 	Steps    *workflowhistory.Steps
 	Attempts failures.Attempts
-	// Abandoned comes from the last workflowhistory.Reopening.
-	Abandoned workflowhistory.Abandoned
 	// Waiting returns the events that no turn has taken.
 	Waiting func() []*protos.HistoryEvent
 }
@@ -122,7 +120,7 @@ func (r Record) affectedBy(c Change) (open []int) {
 	return slices.Compact(open)
 }
 
-// Pending returns the indexes of the open steps of a kind that are neither paused nor abandoned, and whose results do not wait for a turn.
+// Pending returns the indexes of the open steps of a kind that are neither paused nor held, and whose results do not wait for a turn.
 // The kind is Activity, Child or Event.
 func (r Record) Pending(k Kind) []int {
 	return slices.DeleteFunc(r.pending(r.Steps.Open()), func(at int) bool {
@@ -144,6 +142,6 @@ func (r Record) pending(open []int) []int {
 	return slices.DeleteFunc(open, func(at int) bool {
 		_, isSent := kindOf(r.History[at])
 		id := r.History[at].GetEventId()
-		return !isSent || arrived[id] || r.Attempts[id].Paused() || r.Abandoned.LeavesOut(id, r.Attempts[id].Failed)
+		return !isSent || arrived[id] || r.Attempts[id].Paused()
 	})
 }

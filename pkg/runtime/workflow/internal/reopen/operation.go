@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc/codes"
@@ -25,9 +23,6 @@ const maxRecordedSteps, maxRecordedText = 20, 300
 
 // maxBriefReplays limits a visit for an explanation, because the instance serves nothing else meanwhile.
 const maxBriefReplays = 50
-
-// maxPostponement limits the pause of a postponed activity, because a replay does not show every wait for it.
-const maxPostponement = 10 * time.Minute
 
 // Owner is the sidecar that owns the instance of a request.
 type Owner interface {
@@ -56,7 +51,7 @@ type Commit struct {
 	// replaces all waiting events.
 	Reopening      *protos.HistoryEvent
 	History, Inbox []*protos.HistoryEvent
-	// Attempts are those that begin, or are postponed.
+	// Attempts are those that begin, or are held.
 	Attempts failures.Attempts
 }
 
@@ -185,7 +180,7 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 		return nil, err
 	}
 	o.children = slices.DeleteFunc(slices.Concat(plan.Failed, plan.Open), Step.isActivity)
-	if err := o.checkWaitsForCaller(); err != nil || o.awaitsRelatives() {
+	if err := o.checkWaitsForCaller(progress); err != nil || o.awaitsRelatives() {
 		return nil, err
 	}
 	o.commit = o.commitOf(rec, progress, plan)
@@ -241,43 +236,31 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 		rec.final = o.final
 		return Decide(rec.Instance)
 	}
-	return planRunning(rec.Instance, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil
+	return planRunning(rec.Instance, o.Force, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil
 }
 
 // commitOf returns the commit for a plan, or nil, and notes its activities.
 func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Plan) *Commit {
-	c := &Commit{History: p.History, Inbox: p.Inbox, Attempts: rec.Attempts.EndPauses(func(time.Time) bool { return true })}
-	for _, s := range p.Failed {
-		if s.Begun.GetTaskScheduled() != nil {
-			c.Attempts[s.Begun.GetEventId()] = rec.Attempts[s.Begun.GetEventId()].Next(s.Failure)
+	c := &Commit{History: p.History, Inbox: p.Inbox, Attempts: make(failures.Attempts)}
+	activities := slices.DeleteFunc(slices.Concat(p.Failed, p.Open), Step.isChild)
+	slices.SortFunc(activities, func(a, b Step) int { return cmp.Compare(a.Begun.GetEventId(), b.Begun.GetEventId()) })
+	for _, s := range activities {
+		id := s.Begun.GetEventId()
+		attempt := rec.Attempts[id]
+		if s.Failure != nil {
+			attempt = attempt.Next(s.Failure)
 		}
-	}
-	abandoned := workflowhistory.LastAbandoned(rec.History)
-	for _, s := range p.Resumed {
-		if id := s.Begun.GetEventId(); abandoned.LeavesOut(id, rec.Attempts[id].Failed) {
-			c.Attempts[id] = failures.Attempt{Failed: abandoned[id] + 1, Exempt: abandoned[id] + 1}
-		}
-	}
-	sent := maps.Clone(c.Attempts)
-	for _, s := range p.Open {
-		switch id := s.Begun.GetEventId(); {
-		case s.Postponed && !o.state.hasError:
-			delete(c.Attempts, id) // The request may only repeat the one that has postponed it.
-			delete(sent, id)
-		case s.Postponed:
-			a := rec.Attempts[id]
-			a.Due = rec.Now.Add(maxPostponement).Truncate(time.Millisecond)
-			c.Attempts[id] = a
-			delete(sent, id)
-		case s.Abandoned:
-			delete(sent, id)
-		case progress.Ended != nil:
-			sent[id] = failures.Attempt{}
-		}
-	}
-	for _, e := range rec.History {
-		if _, ok := sent[e.GetEventId()]; ok && e.GetTaskScheduled() != nil {
-			o.addActivities(e.GetTaskScheduled().GetName())
+		switch {
+		case s.Held:
+			o.done.Held = withNames(o.done.Held, s.Name())
+			if o.state.hasError {
+				c.Attempts[id] = attempt.Hold()
+			}
+		case s.Failure != nil || attempt.Paused():
+			o.done.Activities = withNames(o.done.Activities, s.Name())
+			c.Attempts[id] = attempt.Start()
+		case progress.Ended != nil: // The engine sends the open steps of a failed instance by itself.
+			o.done.Activities = withNames(o.done.Activities, s.Name())
 		}
 	}
 	if o.state.hasError {
@@ -288,24 +271,21 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 	return c
 }
 
-func (o *operation) addActivities(names ...string) {
+// withNames appends the names that a list lacks.
+func withNames(list []string, names ...string) []string {
 	for _, name := range names {
-		if !slices.Contains(o.done.Activities, name) {
-			o.done.Activities = append(o.done.Activities, name)
+		if !slices.Contains(list, name) {
+			list = append(list, name)
 		}
 	}
+	return list
 }
 
 func (o *operation) reopening(rec Record, fatal *protos.TaskFailureDetails, p Plan) workflowhistory.Reopening {
 	short := func(text string) string { return fmt.Sprintf("%.*s", maxRecordedText, text) }
 	r := workflowhistory.Reopening{
 		Time: rec.Now, ErrorType: short(fatal.GetErrorType()), Error: short(fatal.GetErrorMessage()), Count: len(p.Failed),
-		Ahead: p.Ahead, Children: make(map[int32]int64), Abandoned: make(map[int32]int),
-	}
-	for _, s := range p.Open {
-		if id := s.Begun.GetEventId(); s.Abandoned && s.isActivity() {
-			r.Abandoned[id] = rec.Attempts[id].Failed
-		}
+		Ahead: p.Ahead, Children: make(map[int32]int64),
 	}
 	for _, s := range p.Failed[:min(len(p.Failed), maxRecordedSteps)] {
 		r.Steps = append(r.Steps, workflowhistory.ReopenedStep{

@@ -49,7 +49,7 @@ type Request struct {
 	DryRun bool `json:"dryRun,omitempty"`
 	// Brief makes a dry run fail with FailedPrecondition where it would need more than maxBriefReplays at one instance.
 	Brief bool `json:"brief,omitempty"`
-	// Force continues a child that has not failed, even if its parent may no longer wait for it.
+	// Force continues a child although its parent cannot use its result, and starts the held activities of an instance without an error.
 	Force bool   `json:"force,omitempty"`
 	From  Sender `json:"from,omitempty"`
 	// Caller is the ID of the relative that sends the request. Owner.Call sets it.
@@ -121,16 +121,19 @@ func (o *operation) isOutdated() bool {
 }
 
 // checkWaitsForCaller refuses the request of a child whose result the instance may not use.
-func (o *operation) checkWaitsForCaller() error {
+func (o *operation) checkWaitsForCaller(p workflowhistory.Progress) error {
 	if o.From != FromChild {
 		return nil
 	}
 	switch i := slices.IndexFunc(o.children, func(s Step) bool { return s.Begun.GetEventId() == o.Step }); {
+	case i < 0 && !o.state.hasError && p.Ended != nil:
+		return Refuse(workflowapi.RefusedCompensated, "it has received the child's error, and has completed")
 	case i < 0 && !o.state.hasError:
-		return Refuse(workflowapi.RefusedCompensated, "it has received the child's error, and has not failed with it")
+		// A fan-out may fail only when its last child has ended.
+		return Refuse(workflowapi.RefusedCompensated, "it has received the child's error, and has not failed with it (if it does later, its retry continues the child too)")
 	case i < 0:
 		return Refuse(workflowapi.RefusedCompensated, "it has begun other steps after the child failed")
-	case o.children[i].Abandoned:
+	case o.children[i].Held:
 		return Refuse(workflowapi.RefusedOvertaken, "it has gone on after a timer, an event or a failure, so it may no longer wait for the child")
 	}
 	return nil
@@ -166,8 +169,8 @@ func (o *operation) askParent(ctx context.Context) error {
 		return Refuse(res.Refused, "its parent %s cannot continue with it, because %s", parent.GetInstanceId(), why)
 	case why == "":
 		return err
-	case !hasFailed && o.From == FromUser:
-		why += "; --force continues the child without its parent"
+	case o.Force:
+		return nil
 	}
 	return Refuse(workflowapi.RefusedParent, "its parent %s cannot continue with it, because %s", parent.GetInstanceId(), why)
 }
@@ -222,10 +225,10 @@ func (o *operation) checkChildren(ctx context.Context) error {
 		case why != "":
 		case err != nil:
 			return err
-		case s.Abandoned && res.Refused == "":
+		case s.Held && res.Refused == "":
 			why = "its parent may no longer wait for it"
 			checked[s.Begun.GetEventId()] = Response{Retried: workflowapi.Retried{Refused: workflowapi.RefusedParent, Message: why}}
-		case s.Abandoned:
+		case s.Held:
 			checked[s.Begun.GetEventId()] = Response{Retried: res.Retried}
 		case res.Refused != "" && isOver && o.state.hasError:
 			return refuse(s, res.Message)
@@ -242,6 +245,9 @@ func (o *operation) checkChildren(ctx context.Context) error {
 func (o *operation) continueChildren(ctx context.Context) error {
 	var ready []Step
 	nothing := Refuse(workflowapi.RefusedNothing, "it has neither failed nor stalled on an uncaught error")
+	if len(o.done.Held) > 0 {
+		nothing = Refuse(workflowapi.RefusedNothing, "it has no error, and no replay shows that its code waits for the held activity %.100q; --force starts that anyway", o.done.Held[0])
+	}
 	for _, s := range o.children {
 		switch res, exists := o.checked[s.Begun.GetEventId()]; {
 		case !exists && s.wasNotStarted():
@@ -272,7 +278,8 @@ func (o *operation) continueChildren(ctx context.Context) error {
 }
 
 func (o *operation) addChild(s Step, res Response) {
-	o.addActivities(res.Activities...)
+	o.done.Activities = withNames(o.done.Activities, res.Activities...)
+	o.done.Held = withNames(o.done.Held, res.Held...)
 	all := slices.Concat(o.done.Children, []string{s.childID()}, res.Children)
 	o.done.Children = all[:min(len(all), maxListed)]
 }

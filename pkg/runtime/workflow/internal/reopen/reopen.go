@@ -2,7 +2,7 @@
 //
 // A retry turns a failed step into a slow step: it removes the failure from the history, and the new result is appended
 // later. All other events keep their order, so each step keeps its number. That is safe only if the workflow has not acted on
-// the failure, and still waits for the step.
+// the failure. An activity for which the code does not wait is held until it does, see holds.go.
 package reopen
 
 import (
@@ -27,12 +27,15 @@ var ErrNeedsReplay = errors.New("only a replay can tell whether the instance can
 // Instance is an instance that has failed, or that an uncaught error has stalled.
 type Instance struct {
 	History, Inbox []*protos.HistoryEvent
-	// Attempts has those of activityRetries.
+	// Attempts has those of activityRetries, and the holds of earlier retries.
 	Attempts failures.Attempts
 	// Now decides which timers are due.
 	Now time.Time
 	// Replay returns a worker's response to some events, which it must not change. It may block, and may be nil.
 	Replay func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
+
+	// ForRerun says that all open steps of the plan will run. A step for which the code does not wait then keeps its failure.
+	ForRerun bool
 
 	// final has the refusals of the failed children that cannot continue, by the IDs of their steps. Such a child keeps its
 	// failure, and its refusal applies if the code waits for it.
@@ -43,12 +46,10 @@ type Instance struct {
 type Plan struct {
 	// History and Inbox lack the end and the failures of Failed.
 	History, Inbox []*protos.HistoryEvent
-	// Failed has the steps whose failures are removed. If it is empty, fixed code continues with the events of Inbox.
+	// Failed has the steps whose failures are removed. If none of them runs, the code continues with the events of Inbox.
 	Failed []Step
 	// Open has the activities and children that have no recorded result.
 	Open []Step
-	// Resumed has the activities that an earlier retry has abandoned, and for which a running instance waits.
-	Resumed []Step
 	// Ahead says that History records steps of a sliding window earlier than the code asks for them.
 	Ahead bool
 }
@@ -57,11 +58,8 @@ type Plan struct {
 type Step struct {
 	// Begun is the event that has begun it, and Failure its result or nil.
 	Begun, Failure *protos.HistoryEvent
-	// Abandoned marks an open step for which the workflow may no longer wait. It must not run again.
-	Abandoned bool
-	// Postponed takes the place of Abandoned for a paused activity. Its attempts would have gone on without the failure, and
-	// the code may come back to it, so its pause is only prolonged. See AwaitsPostponed.
-	Postponed bool
+	// Held marks a step for which the code does not wait. Such an activity starts once the code does, and such a child is not continued.
+	Held bool
 }
 
 // Name returns the name of the activity or of the child's workflow.
@@ -102,7 +100,7 @@ func UncaughtError(p workflowhistory.Progress) *protos.TaskFailureDetails {
 }
 
 // Decide returns the plan for an instance. The error is a *Refusal, ErrNeedsReplay, or that of Instance.Replay. A plain
-// sequence needs no replay, and a plain fan-out a few, whatever its size.
+// sequence needs no replay, and a plain fan-out at most two for each of maxTested steps.
 func Decide(in Instance) (Plan, error) {
 	t := newTimeline(in)
 	if t.fatal == nil {
@@ -130,25 +128,32 @@ func Decide(in Instance) (Plan, error) {
 func (t *timeline) planWithout(removed []call) Plan {
 	p := Plan{Ahead: t.ahead}
 	for _, s := range t.open {
-		isPaused := t.Attempts[s.Begun.GetEventId()].Paused()
-		s.Abandoned, s.Postponed = t.left[s.Begun] && !isPaused, t.left[s.Begun] && isPaused
+		s.Held = t.held[s.Begun]
 		if !t.isPause(s.Begun) {
 			p.Open = append(p.Open, s.Step)
 		}
 	}
 	for _, s := range removed {
+		s.Held = t.held[s.Begun]
 		p.Failed = append(p.Failed, s.Step)
 	}
 	p.History, p.Inbox = t.without(removed)
-	if len(removed) == 0 && t.progress.Ended != nil {
-		p.undoLastTurn(t.Now)
+	if t.fatal == nil || len(t.withoutHeld(removed)) > 0 {
+		return p
+	}
+	// No new result will cause a turn, so the plan must.
+	if t.progress.Ended != nil {
+		p.undoLastTurn()
+	}
+	if len(p.Inbox) == 0 {
+		p.Inbox = []*event{turnAt(t.Now)}
 	}
 	return p
 }
 
 // undoLastTurn returns the events of the turn that has failed to the inbox. Fixed code then gets them as new events, with
-// the current time and its patches. A turn that has begun steps must stay, so an empty event asks for the next one.
-func (p *Plan) undoLastTurn(now time.Time) {
+// the current time and its patches. A turn that has begun steps must stay.
+func (p *Plan) undoLastTurn() {
 	for at, e := range slices.Backward(p.History) {
 		if begins(e) || e.GetExecutionStalled() != nil || workflowhistory.IsReopening(e) {
 			break
@@ -158,8 +163,5 @@ func (p *Plan) undoLastTurn(now time.Time) {
 			p.History = p.History[:at]
 			break
 		}
-	}
-	if len(p.Inbox) == 0 {
-		p.Inbox = []*event{turnAt(now)}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -49,6 +50,7 @@ func (r *run) turn(t *testing.T, events ...*event) {
 	}
 	began := &event{EventId: -1, Timestamp: timestamppb.New(r.Now), EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}}
 	events = append([]*event{began}, r.Inbox...)
+	r.release(t)
 	for _, a := range r.respond(r.History, events).GetActions() {
 		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure != nil && r.stalls {
 			r.History = append(r.History, &event{EventId: -1, EventType: &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: workflowhistory.FailureStall(failure)}})
@@ -63,8 +65,20 @@ func (r *run) turn(t *testing.T, events ...*event) {
 	r.Inbox = nil
 }
 
+// release starts the held activities for which the code waits after the events of the inbox, and returns them.
+func (r *run) release(t *testing.T) []int32 {
+	t.Helper()
+	ids, err := reopen.Awaited(r.Instance)
+	require.NoError(t, err)
+	for _, id := range ids {
+		delete(r.Attempts, id)
+	}
+	return ids
+}
+
 // play runs a turn for each word, with the events between its commas: "+2" and "-2" are the success and the failure of
-// step 2, "t2" fires that timer, and any other text is a raised event. The word "late" lets a day pass.
+// step 2, "t2" fires that timer, and any other text is a raised event. The word "late" lets a day pass, and "next" runs
+// the turn that a retry has asked for.
 func (r *run) play(t *testing.T, script string) {
 	t.Helper()
 	for word := range strings.FieldsSeq(script) {
@@ -72,11 +86,17 @@ func (r *run) play(t *testing.T, script string) {
 			r.Now = r.Now.Add(24 * time.Hour)
 			continue
 		}
+		if word == "next" {
+			require.NotEmpty(t, r.Inbox)
+			r.turn(t)
+			continue
+		}
 		var events []*event
 		for text := range strings.SplitSeq(word, ",") {
 			e := &event{EventId: -1}
 			switch id := int32(text[1] - '0'); text[0] {
 			case '+':
+				require.False(t, r.Attempts[id].Held(), "step %d does not run", id)
 				e.EventType = &protos.HistoryEvent_TaskCompleted{TaskCompleted: &protos.TaskCompletedEvent{TaskScheduledId: id}}
 			case '-':
 				details := &protos.TaskFailureDetails{ErrorMessage: fmt.Sprint("outage ", id)}
@@ -105,8 +125,8 @@ func start(t *testing.T, c code, stalls bool, script string) *run {
 	return r
 }
 
-// retry returns the reason of the refusal, or else applies the plan and returns the numbers of its failed steps and of
-// the first abandoned or postponed one.
+// retry returns the reason of the refusal, or else applies the plan and returns the numbers of the failed steps that run
+// again, and of the held ones.
 func (r *run) retry(t *testing.T) string {
 	t.Helper()
 	p, err := reopen.Decide(r.Instance)
@@ -118,18 +138,20 @@ func (r *run) retry(t *testing.T) string {
 	r.Inbox = p.Inbox
 	var ids []int32
 	for _, s := range p.Failed {
-		ids = append(ids, s.Begun.GetEventId())
-	}
-	result := fmt.Sprint(ids)
-	for _, s := range p.Open {
-		if s.Abandoned {
-			return fmt.Sprint(result, " without ", s.Begun.GetEventId())
-		}
-		if s.Postponed {
-			return fmt.Sprint(result, " before ", s.Begun.GetEventId())
+		if !s.Held {
+			ids = append(ids, s.Begun.GetEventId())
 		}
 	}
-	return result
+	r.Attempts = make(failures.Attempts)
+	for _, s := range slices.Concat(p.Failed, p.Open) {
+		if s.Held {
+			r.Attempts[s.Begun.GetEventId()] = failures.Attempt{}.Hold()
+		}
+	}
+	if len(r.Attempts) > 0 {
+		return fmt.Sprint(ids, " holds ", slices.Sorted(maps.Keys(r.Attempts)))
+	}
+	return fmt.Sprint(ids)
 }
 
 func (r *run) hasCompleted() bool {
@@ -236,6 +258,17 @@ func poll(c *dotnet.Context) error {
 	}
 }
 
+// warned sends a warning if its charge is slow, and goes on waiting for that.
+func warned(c *dotnet.Context) error {
+	step := c.CallActivity("charge", "1")
+	if c.WhenAny(step, c.CreateTimer(time.Hour)) != step {
+		if err := do("warn", "1")(c); err != nil {
+			return err
+		}
+	}
+	return c.WhenAll(step)
+}
+
 // window runs five activities, two at a time.
 func window(c *dotnet.Context) error {
 	next := 0
@@ -280,35 +313,46 @@ func TestDecide(t *testing.T) {
 		"a timer of an answered wait":   {code: sequence(answered, parallel(charge, transfer("2"))), script: "go -1 t0 +2 +3", want: "[1]", rest: "+1"},
 		"an event for a later wait":     {code: sequence(charge, wait("go")), script: "go -0", want: "[0]", rest: "+0"},
 		"a late success":                {code: charge, script: "-0 -0 +0", want: "[0]", stalled: "[]", rest: "+0"},
-		"a failed refund of a fan-out":  {code: saga(failFast(charge, charge), refund), script: "-0 -1 -2", want: "[2]"},
-		"a failed cancellation":         {code: race(charge, sleep, refund), script: "t1 -0 -2", want: "[2]", rest: "+2"},
+		"a failed refund of a fan-out":  {code: saga(failFast(charge, charge), refund), script: "-0 -1 -2", want: "[2] holds [1]"},
+		"a failed cancellation":         {code: race(charge, sleep, refund), script: "t1 -0 -2", want: "[2] holds [0]", rest: "+2"},
 
-		"a refund beside an open step":   {code: saga(failFast(charge, charge), refund), script: "-0 -2", want: "[2] without 1", stalled: "[2]"},
-		"a deadline beside an open step": {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] without 0", stalled: "[2]", rest: "+2"},
-		"a hedge":                        {code: race(charge, charge, ship), script: "+1 -0 -2", want: "[2]", rest: "+2"},
-		"a hedge that fails late":        {code: race(charge, charge, ship), script: "+1 -2 -0", want: "[2]", rest: "+2"},
-		"a hedge in the last turn":       {code: during(ship, race(charge, charge, sequence())), script: "+2 -1 -0", want: "[0]", rest: "+0"},
-		"an open hedge in the last turn": {code: during(ship, race(charge, charge, sequence())), script: "+2 -0", want: "[0] without 1", stalled: "[0]", rest: "+0"},
-		"a deadline in the last turn":    {code: parallel(ship, ship, race(charge, sleep, sequence())), script: "t3 -2 -0 -1", want: "[0 1]", rest: "+0 +1"},
-		"a fan-out awaited in turn":      {code: during(charge, during(charge, during(charge, charge))), script: "+0 +3 -1 -2", want: "[1 2]", rest: "+1 +2"},
-		"a hedge that is open":           {code: race(charge, charge, ship), script: "+1 -2", want: "overtaken", stalled: "[2]"},
-		"a failed refund after a check":  {code: during(charge, check, refund, throw), script: "-0 +1 -2", want: "[2]"},
+		"a refund beside an open step":   {code: saga(failFast(charge, charge), refund), script: "-0 -2", want: "[2] holds [1]", stalled: "[2]"},
+		"a deadline beside an open step": {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] holds [0]", stalled: "[2]", rest: "+2"},
+		"a hedge":                        {code: race(charge, charge, ship), script: "+1 -0 -2", want: "[2] holds [0]", rest: "+2"},
+		"a hedge that fails late":        {code: race(charge, charge, ship), script: "+1 -2 -0", want: "[2] holds [0]", rest: "+2"},
+		"a hedge in the last turn":       {code: during(ship, race(charge, charge, sequence())), script: "+2 -1 -0", want: "[0] holds [1]", rest: "+0"},
+		"an open hedge in the last turn": {code: during(ship, race(charge, charge, sequence())), script: "+2 -0", want: "[0] holds [1]", stalled: "[0]", rest: "+0"},
+		"a deadline in the last turn":    {code: parallel(ship, ship, race(charge, sleep, sequence())), script: "t3 -2 -0 -1", want: "[0 1] holds [2]", rest: "+0 +1"},
+		"a fan-out awaited in turn":      {code: during(charge, during(charge, during(charge, charge))), script: "+0 +3 -1 -2", want: "[2] holds [1]", rest: "+2 +1"},
+		"a hedge that is open":           {code: race(charge, charge, ship), script: "+1 -2", want: "[2] holds [0]", stalled: "[2]", rest: "+2"},
+		"a failed refund after a check":  {code: during(charge, check, refund, throw), script: "-0 +1 -2", want: "[2] holds [0]"},
 		"a sleep beside a step":          {code: during(charge, sleep, ship), script: "t1 +2 -0", want: "[0]", rest: "+0"},
-		"a sleep beside an open step":    {code: during(charge, sleep, ship), script: "t1 -2", want: "overtaken", stalled: "[2]"},
+		"a sleep beside an open step":    {code: during(charge, sleep, ship), script: "t1 -2", want: "[2]", rest: "+0 +2"},
 		"a sleep after a failure":        {code: during(charge, sleep), script: "-0 t1", want: "[0]", rest: "+0"},
 		"an approval beside a step":      {code: during(charge, wait("go"), ship), script: "-0 go +1", want: "[0]", rest: "+0"},
 		"an early approval":              {code: sequence(during(charge, check, ship), wait("go")), script: "go +1 +2 -0", want: "[0]", rest: "+0"},
 		"a fallback beside a step":       {code: during(charge, catch(check, ship)), script: "-1 +2 -0", want: "[0]", rest: "+0"},
 		"a fallback and a wrapped error": {code: catch(during(charge, catch(check, ship)), throw), script: "-1 +2 -0", want: "still_fails", stalled: "[0]"},
 		"a paced fan-out":                {code: parallel(charge, sequence(sleep, parallel(charge, sequence(sleep, ship)))), script: "t1 -0 t3 +4 -2", want: "[0 2]", rest: "+0 +2"},
-		"a deadline in one branch":       {code: parallel(charge, race(charge, sleep, refund)), script: "t2 +3 -1 -0", want: "[0]", rest: "+0"},
+		"a deadline in one branch":       {code: parallel(charge, race(charge, sleep, refund)), script: "t2 +3 -1 -0", want: "[0] holds [1]", rest: "+0"},
 		"a poll":                         {code: poll, script: "t1 -0 late", want: "[0]", rest: "t2 +0"},
+		"a deadline before a wait":       {code: race(charge, sleep, wait("go")), script: "-0 late", want: "[] holds [0]", rest: "t1 go"},
+		"a hedge that pays late":         {code: race(charge, charge, ship), script: "-0 +1", want: "[] holds [0]", rest: "next +2"},
+		"a late cancellation":            {code: race(charge, wait("cancel"), sequence()), script: "-0 cancel", want: "[] holds [0]", rest: "next"},
+		"a deadline that has passed":     {code: race(charge, sleep, refund), script: "-0 late", want: "[] holds [0]", rest: "t1 +2"},
+		"a deadline that has fired":      {code: race(charge, sleep, refund), script: "-0 late t1", want: "[] holds [0]", rest: "next +2"},
+		"an event that cancels":          {code: race(charge, wait("cancel"), refund), script: "-0,cancel", want: "[] holds [0]", rest: "next +1"},
+		"a warning before a wait":        {code: warned, script: "-0 late t1", want: "[] holds [0]", rest: "next +2 +0"},
+		"a failed warning":               {code: warned, script: "t1 -2", want: "[2] holds [0]", stalled: "[2]", rest: "+2 +0"},
+		"a step in the background":       {code: during(charge, check, ship), script: "+1 -2", want: "[2]", rest: "+0 +2"},
+		"a failure in the background":    {code: during(charge, check, ship), script: "+1 -2 -0", want: "[2] holds [0]", rest: "+2 +0"},
+		"an open fan-out that has lost":  {code: race(parallel(charge, charge), sleep, refund), script: "t2 -3", want: "[3] holds [0 1]", stalled: "[3]", rest: "+3"},
+		"an open policy that has lost":   {code: race(withPolicy("1"), sleep, sequence(refund, ship)), script: "t1 -2", want: "[2] holds [0]", stalled: "[2]", rest: "+2 +3"},
+		"an open policy in a fan-out":    {code: failFast(withPolicy("1"), charge, charge), script: "+1 -2", want: "[2]", rest: "+0 +2"},
 
 		"a check that rejects":          {code: during(charge, check, throw), script: "-0 +1", want: "still_fails"},
 		"a check that refunds":          {code: during(charge, check, refund, throw), script: "-0 +1 +2", want: "still_fails"},
 		"a check that wins":             {code: race(charge, check, sequence(refund, throw)), script: "+1 -0 +2", want: "still_fails"},
-		"a hedge that pays late":        {code: race(charge, charge, ship), script: "-0 +1", want: "overtaken"},
-		"a late cancellation":           {code: race(charge, wait("cancel"), sequence()), script: "-0 cancel", want: "overtaken"},
 		"a decision to rethrow":         {code: saga(charge, wait("reject")), script: "-0 reject", want: "overtaken"},
 		"a refund":                      {code: saga(ship, refund), script: "-0 +1", want: "compensated"},
 		"a refund after a fan-out":      {code: saga(parallel(charge, charge), refund), script: "-0 +1 +2", want: "compensated"},
@@ -317,12 +361,8 @@ func TestDecide(t *testing.T) {
 		"a refund in one branch":        {code: parallel(saga(ship, refund), transfer("2")), script: "-0,+1 +2 +3", want: "compensated"},
 		"another input after a failure": {code: sequence(inputByOutcome, throw), script: "-0,+1 +2", want: "still_fails"},
 		"a window that failures block":  {code: window, script: "-0 -1 +2 +3 +4", want: "compensated"},
-		"a deadline that has passed":    {code: race(charge, sleep, refund), script: "-0 late", want: "overtaken"},
-		"a deadline that has fired":     {code: race(charge, sleep, refund), script: "-0 late t1", want: "overtaken"},
 		"a deadline that has won":       {code: race(charge, sleep, throw), script: "t1", want: "overtaken"},
-		"a deadline before a wait":      {code: race(charge, sleep, wait("go")), script: "-0 late", want: "overtaken"},
 		"a deadline during a pause":     {code: race(withPolicy("1"), sleep, refund), script: "-0 t1 -3", want: "overtaken"},
-		"an event that cancels":         {code: race(charge, wait("cancel"), refund), script: "-0,cancel", want: "overtaken"},
 		"a decision to give up":         {code: catch(charge, sequence(wait("cancel"), throw)), script: "-0 cancel", want: "overtaken"},
 		"a bug":                         {code: sequence(charge, throw), script: "+0", want: "still_fails"},
 		"no error":                      {code: charge, script: "+0", want: "nothing"},
@@ -335,8 +375,12 @@ func TestDecide(t *testing.T) {
 					assert.Zero(t, r.replays)
 				}
 				if c.rest != "" {
+					held := maps.Clone(r.Attempts)
 					r.play(t, c.rest)
 					assert.True(t, r.hasCompleted())
+					for id := range held {
+						assert.Equal(t, strings.Contains(c.rest, fmt.Sprint("+", id)), !r.Attempts[id].Held(), "whether step %d has started", id)
+					}
 					for _, point := range replay.Checkpoints(r.History) {
 						assert.Nil(t, point.Compare(r.respond(point.Past, point.New)), "onCodeMismatch would stall the instance")
 					}
@@ -354,46 +398,27 @@ func inputByOutcome(c *dotnet.Context) error {
 	return do("invoice", amount)(c)
 }
 
-func TestAFanOutNeedsFewReplays(t *testing.T) {
-	for want, fanOut := range map[int]func(...code) code{3: parallel, 4: failFast} {
-		r := start(t, fanOut(charge, charge, charge, charge), false, "-2 +1 -0 -3")
-		assert.Equal(t, "[2 0 3]", r.retry(t))
-		assert.Equal(t, want, r.replays)
-	}
-}
-
-func TestAFailureStaysUntilTheCodeWaitsForItsStep(t *testing.T) {
-	for _, stalls := range []bool{false, true} {
-		r := start(t, during(charge, check, ship), stalls, "+1 -2 -0")
-		require.Equal(t, "[2]", r.retry(t))
-		r.play(t, "+2")
-		require.Equal(t, "[0]", r.retry(t))
-		r.play(t, "+0")
-		assert.True(t, r.hasCompleted())
-	}
-}
-
-func TestAPausedActivityThatTheCodeHasLeftIsPostponed(t *testing.T) {
+func TestAPausedActivityThatTheCodeHasLeftIsHeld(t *testing.T) {
 	for name, c := range map[string]struct {
-		code                  code
-		script, want, stalled string
+		code         code
+		script, want string
 	}{
-		"a deadline":             {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] before 0"},
-		"a cancellation":         {code: race(charge, wait("cancel"), refund), script: "cancel -1", want: "[1] before 0"},
-		"a refund":               {code: saga(failFast(charge, check), refund), script: "-1 -2", want: "[2] before 0"},
-		"a fallback":             {code: during(charge, catch(check, ship)), script: "-1 -2", want: "[2] before 0", stalled: "[2]"},
-		"a hedge":                {code: race(charge, charge, ship), script: "+1 -2", want: "[2] before 0"},
+		"a deadline":             {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] holds [0]"},
+		"a cancellation":         {code: race(charge, wait("cancel"), refund), script: "cancel -1", want: "[1] holds [0]"},
+		"a refund":               {code: saga(failFast(charge, check), refund), script: "-1 -2", want: "[2] holds [0]"},
+		"a fallback":             {code: during(charge, catch(check, ship)), script: "-1 -2", want: "[2] holds [0]"},
+		"a hedge":                {code: race(charge, charge, ship), script: "+1 -2", want: "[2] holds [0]"},
 		"a fan-out":              {code: failFast(charge, sequence(check, ship)), script: "+1 -2", want: "[2]"},
-		"a branch that catches":  {code: during(catch(charge, refund), check, ship), script: "+1 -2", want: "[2]"},
+		"a branch that catches":  {code: during(catch(charge, refund), check, ship), script: "+1 -2", want: "[2] holds [0]"},
 		"a background step":      {code: during(charge, check, ship), script: "+1 -2", want: "[2]"},
-		"a step beside a sleep":  {code: during(charge, sleep, ship), script: "t1 -2", want: "overtaken", stalled: "[2]"},
-		"a step beside an event": {code: during(charge, check, ship), script: "+1 go -2", want: "overtaken", stalled: "[2]"},
+		"a step beside a sleep":  {code: during(charge, sleep, ship), script: "t1 -2", want: "[2]"},
+		"a step beside an event": {code: during(charge, check, ship), script: "+1 go -2", want: "[2]"},
 	} {
-		for stalls, want := range map[bool]string{false: c.want, true: cmp.Or(c.stalled, c.want)} {
+		for _, stalls := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, " stalls=", stalls), func(t *testing.T) {
 				r := start(t, c.code, stalls, c.script)
 				r.Attempts = failures.Attempts{0: {Failed: 1, Due: r.Now.Add(time.Hour)}}
-				assert.Equal(t, want, r.retry(t))
+				assert.Equal(t, c.want, r.retry(t))
 			})
 		}
 	}
@@ -410,7 +435,7 @@ func TestJavaScriptRefundsAfterAFanOut(t *testing.T) {
 		if c.isPaused {
 			r.Attempts = failures.Attempts{1: {Failed: 1, Due: r.Now.Add(time.Hour)}}
 		}
-		require.Equal(t, "[2] without 1", r.retry(t), c)
+		require.Equal(t, "[2] holds [1]", r.retry(t), c)
 		r.play(t, "+2")
 		assert.True(t, r.hasCompleted())
 	}

@@ -89,10 +89,10 @@ func (t *timeline) replay(past, events []*event) (*protos.WorkflowResponse, erro
 type outcome struct {
 	// actions is 0 if the code only waits.
 	actions replay.Digest
-	// calls counts the activities and children that it begins.
-	calls   int
-	ends    bool
-	failure *protos.TaskFailureDetails
+	// steps counts its actions, apart from the blindPauses.
+	steps, blindPauses int
+	ends               bool
+	failure            *protos.TaskFailureDetails
 	// rejects says that the failure comes from the SDK, which does not accept a result.
 	rejects bool
 }
@@ -113,8 +113,10 @@ func (t *timeline) try(history []*event, inbox ...[]*event) (o outcome, _ error)
 	response, err := t.replay(history, events)
 	o.actions = o.actions.Add(response)
 	for _, a := range response.GetActions() {
-		if a.GetScheduleTask() != nil || a.GetCreateChildWorkflow() != nil {
-			o.calls++
+		if isBlindPause(a.GetCreateTimer()) {
+			o.blindPauses++
+		} else {
+			o.steps++
 		}
 		end := a.GetCompleteWorkflow()
 		o.ends = o.ends || end != nil
@@ -124,6 +126,13 @@ func (t *timeline) try(history []*event, inbox ...[]*event) (o outcome, _ error)
 		}
 	}
 	return o, err
+}
+
+// isBlindPause reports whether a timer is a pause of a retry policy that begins whether or not the code waits for the call,
+// as in .NET. The Go SDK, which names its pauses, begins them only in a wait. The other SDKs retry no invented failure.
+func isBlindPause(timer *protos.CreateTimerAction) bool {
+	isPause := timer.GetActivityRetry() != nil || timer.GetChildWorkflowRetry() != nil
+	return isPause && timer.GetName() == ""
 }
 
 // dueTimers returns the firings of the timers that are due, but for pauses.
@@ -138,25 +147,25 @@ func (t *timeline) dueTimers() (fired []*event) {
 	return fired
 }
 
-// askCode sets left. It refuses if the code fails again, or does not wait for the steps that run again.
+// askCode sets held. It refuses if the code fails again, or does not wait for the steps that run again.
 func (t *timeline) askCode() error {
 	if c, ok := t.fatalCall(t.fatal); ok && t.Replay == nil && len(t.removable()) == 0 {
 		return t.refusal(c)
 	}
-	p, err := t.keepUnawaited()
+	p, err := t.holdFailed()
 	if err != nil {
 		return err
 	}
 	if p.idle.failure != nil {
 		return t.stillFails(p.idle.failure)
 	}
-	if removed := t.removable(); len(removed) > 0 {
+	if removed := t.withoutHeld(t.removable()); len(removed) > 0 {
 		if ignores, err := p.ignores(removed); err != nil || ignores {
 			return cmp.Or(err, t.overtaken(removed[0]))
 		}
 	}
 	for _, c := range t.open {
-		if t.left[c.Begun], err = p.abandons(c); err != nil {
+		if t.held[c.Begun], err = p.holds(c); err != nil {
 			return err
 		}
 	}

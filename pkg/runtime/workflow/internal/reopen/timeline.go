@@ -38,14 +38,10 @@ type timeline struct {
 	quoted int
 	// fence is the last failure that has caused a step. It stays, and so do those before it.
 	fence int
-	// left marks the calls for which replays have shown no wait, by Step.Begun.
-	left map[*event]bool
-	// abandoned comes from the last retry.
-	abandoned map[int32]int
+	// held has Step.Held of the calls, by Step.Begun.
+	held map[*event]bool
 	// ahead says that reopenWindow has moved the fence back.
 	ahead bool
-	// raced says that a call of the last turn may have lost a race.
-	raced bool
 }
 
 // call is an activity or a child across the attempts of a retry policy. Its Step is the last attempt or pause.
@@ -64,16 +60,13 @@ func turnAt(now time.Time) *event {
 }
 
 func newTimeline(in Instance) *timeline {
-	t := &timeline{Instance: in, progress: workflowhistory.ProgressOf(in.History), answers: make(map[*event]bool), left: make(map[*event]bool)}
+	t := &timeline{Instance: in, progress: workflowhistory.ProgressOf(in.History), answers: make(map[*event]bool), held: make(map[*event]bool)}
 	t.fatal = UncaughtError(t.progress)
 	add := func(e *event) {
 		// The timeout of a wait that an event has answered decides nothing.
 		timer, _ := t.steps.Get(e.GetTimerFired().GetTimerId())
 		if t.isSignal(e) && (e.GetTimerFired() == nil || !timer.Done) {
 			t.rivals = append(t.rivals, len(t.events))
-		}
-		for _, r := range workflowhistory.Reopenings(e) {
-			t.abandoned = r.Abandoned
 		}
 		if _, endsWait := t.steps.Add(e); endsWait {
 			t.answers[e] = true
@@ -212,7 +205,15 @@ func (t *timeline) hasSucceededSince(at int) bool {
 func (t *timeline) stays(c call) bool {
 	hasStalledOnIt := t.progress.Ended == nil && t.quoted < 0 && c.endedAt >= t.recorded
 	mayBeUndone := c.beganAt < t.fence && t.quoted <= t.fence && !hasStalledOnIt
-	return t.left[c.Begun] || c.endedAt <= t.fence || mayBeUndone
+	cannotBeHeld := t.held[c.Begun] && !t.canHold(c)
+	return cannotBeHeld || c.endedAt <= t.fence || mayBeUndone
+}
+
+// canHold reports whether the sidecar can start a call later. A child is continued by its own owner, at the retry or never.
+func (t *timeline) canHold(c call) bool { return c.isActivity() && !t.ForRerun }
+
+func (t *timeline) withoutHeld(calls []call) []call {
+	return slices.DeleteFunc(slices.Clone(calls), func(c call) bool { return t.held[c.Begun] })
 }
 
 // removable returns the failed calls that can run again.
@@ -223,7 +224,7 @@ func (t *timeline) removable() []call {
 // isPlain reports whether the last steps have failed, and nothing else can have ended the wait for them.
 func (t *timeline) isPlain() bool {
 	removed := t.removable()
-	if len(removed) == 0 || len(t.abandoned)+len(t.final) > 0 || len(t.lateSignals()) > 0 || slices.ContainsFunc(slices.Concat(removed, t.open), t.isPassed) {
+	if len(removed) == 0 || len(t.final) > 0 || t.Attempts.HasPostponed() || len(t.lateSignals()) > 0 || slices.ContainsFunc(slices.Concat(removed, t.open), t.isPassed) {
 		return false
 	}
 	since := t.lastMove

@@ -1,0 +1,143 @@
+package reopen
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/dapr/durabletask-go/api/protos"
+)
+
+// A retry cannot tell a call that the code has dropped from one to which it will come back. So it holds both, and each later
+// turn tests whether the code has come to wait for a held activity.
+
+const (
+	// maxTested limits the calls of the last turn that a retry tests one by one. It takes more for a fan-out.
+	maxTested = 16
+	// maxTurnReplays limits the replays with which one turn searches the held activities. It finds one among 10,000.
+	maxTurnReplays = 64
+	// replaysPerTest is the most that probe.waitsFor takes.
+	replaysPerTest = 3
+)
+
+// holdFailed sets held for the failed calls, and returns the probe without the failures that the retry removes.
+func (t *timeline) holdFailed() (*probe, error) {
+	removed := t.removable()
+	p, err := t.probeWithout(removed)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range removed {
+		if t.held[c.Begun], err = p.holds(c); err != nil {
+			return nil, err
+		}
+	}
+	if len(t.withoutHeld(removed)) < len(removed) {
+		return t.probeWithout(t.removable())
+	}
+	return p, nil
+}
+
+// holds returns Step.Held for a failed or open call of an instance with an error.
+func (p *probe) holds(c call) (bool, error) {
+	if p.isPause(c.Begun) {
+		return false, p.checkPause(c)
+	}
+	attempt, refusal := p.Attempts[c.Begun.GetEventId()], p.final[c.Begun.GetEventId()]
+	needsWait := attempt.Postponed() || refusal != nil
+	hasGoneOn := p.isPassed(c) || p.idle.steps > 0
+	isFanOut := p.ahead || !hasGoneOn && len(p.calls) > maxTested
+	// A stall does not stop an activity that a worker has.
+	stillRuns := p.progress.Ended == nil && c.isActivity() && c.Failure == nil && !attempt.Paused()
+	if stillRuns || isFanOut && !needsWait {
+		return false, nil
+	}
+	if waits, err := p.waitsFor(c); err != nil || waits {
+		return false, cmp.Or(err, refusal)
+	}
+	switch {
+	case needsWait, c.beganAt < p.fence: // A compensation may have undone it in advance.
+		return true, nil
+	case p.canHold(c) && c.Failure != nil, !p.canHold(c) && hasGoneOn:
+		return true, nil
+	}
+	if alone, err := p.failing(c); err != nil || alone.blindPauses > p.idle.blindPauses {
+		return hasGoneOn, err // No replay shows a wait for it.
+	}
+	return p.hasWaitedFor(c)
+}
+
+// checkPause refuses a call in a pause of its retry policy if it may have lost a race. Nothing can hold it, because the SDK
+// itself begins the next attempt.
+func (p *probe) checkPause(c call) error {
+	losesNow := p.progress.Ended != nil && p.idle.steps > 0 && len(p.lateSignals()) > 0
+	if losesNow || p.rivalOf(c) >= 0 {
+		return p.refusal(c)
+	}
+	return nil
+}
+
+// Awaited returns the IDs of the held activities for which the code of a running instance waits, once it has the events of
+// its inbox. The error is that of Instance.Replay. It takes at most four replays if the code waits for none.
+func Awaited(in Instance) (ids []int32, _ error) {
+	if !in.Attempts.HasPostponed() {
+		return nil, nil
+	}
+	replays, run := 0, in.Replay
+	in.Replay = func(past, events []*event) (*protos.WorkflowResponse, error) {
+		replays++
+		return run(past, events)
+	}
+	t := newTimeline(in)
+	t.fatal = nil // The turn may end a stall.
+	held := slices.DeleteFunc(slices.Clone(t.open), func(c call) bool { return !in.Attempts[c.Begun.GetEventId()].Postponed() })
+	if len(held) == 0 {
+		return nil, nil
+	}
+	p, err := t.probeWithout(nil)
+	// A group for which the code waits is halved. If the replays run out, the results of those that were found cause the next turn.
+	for groups := [][]call{held}; err == nil && len(groups) > 0 && replays+replaysPerTest <= maxTurnReplays; {
+		group := groups[0]
+		groups = groups[1:]
+		var waits bool
+		waits, err = p.waitsFor(group...)
+		if waits && len(group) == 1 {
+			ids = append(ids, group[0].Begun.GetEventId())
+		} else if waits {
+			groups = slices.Insert(groups, 0, group[:len(group)/2], group[len(group)/2:])
+		}
+	}
+	return ids, err
+}
+
+// planRunning returns the plan for an instance without an uncaught error. Open has its children and its paused or held
+// activities, as far as they match. With force, no activity stays held.
+func planRunning(in Instance, force bool, matches func(Step) bool) (plan Plan) {
+	t := newTimeline(in)
+	// Without a worker, there is no evidence of a wait, so both functions drop their errors.
+	awaited := sync.OnceValue(func() []int32 {
+		ids, _ := Awaited(in)
+		return ids
+	})
+	ask := sync.OnceValues(func() (*probe, error) { return t.probeWithout(nil) })
+	awaitsChild := func(c call) (waits bool) {
+		p, err := ask()
+		if err == nil {
+			waits, err = p.waitsFor(c)
+		}
+		return waits && err == nil
+	}
+	for _, c := range t.open {
+		id := c.Begun.GetEventId()
+		switch {
+		case !matches(c.Step):
+		case c.isChild():
+			c.Held = t.rivalOf(c) >= 0 && (t.progress.Ended != nil || !awaitsChild(c))
+			plan.Open = append(plan.Open, c.Step)
+		case in.Attempts[id].Paused():
+			c.Held = in.Attempts[id].Postponed() && !force && !slices.Contains(awaited(), id)
+			plan.Open = append(plan.Open, c.Step)
+		}
+	}
+	return plan
+}
