@@ -208,6 +208,8 @@ func (w workflowCourse) addWait(row *step, eventID int32) {
 		row.Label = "Scheduled"
 	case i < 0 && w.StalledByError(): // its result waits in the inbox
 		row.Tone, row.Label = "warn", "Stalled"
+	case i >= 0 && w.Waits[i].Attempt.Postponed:
+		row.Tone, row.Label = "warn", "Held"
 	case row.Retry != nil && row.Retry.Number == 0:
 		row.Tone, row.Label = "bad", "Failed"
 		row.Took = max(row.Retry.LastFailed.Sub(row.Attempts[0].Begin), 0)

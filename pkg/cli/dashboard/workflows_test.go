@@ -178,6 +178,18 @@ func TestTheTimelineNamesTheLimitOfAQueuedActivity(t *testing.T) {
 	assert.Len(t, regexp.MustCompile(`(?i)queued.{1,150}ago.{1,40}for .{0,40}a rate for &lt;b&gt;`).FindAllString(fmt.Sprint(page), -1), 2, "in the fan-out and in its task")
 }
 
+func TestAHeldActivityOffersNoRetry(t *testing.T) {
+	begin := time.Now().Add(-time.Hour)
+	steps := []*workflows.Step{{Kind: workflows.ActivityStep, Name: "charge", Attempts: []*workflows.Attempt{{Begin: begin}}}}
+	for _, attempt := range []workflowapi.Attempt{{Number: 1, Postponed: true}, {Number: 2, LastFailed: begin, Postponed: true}} {
+		w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{Begin: begin, End: time.Now()}}
+		w.Waits = []wait{{Wait: workflowapi.Wait{EventID: new(int32(0)), Attempt: attempt}}}
+		w.Steps, _ = w.timeline(steps, "0", false)
+		assert.Equal(t, "Held", w.Steps[0].Label)
+		assert.False(t, w.CanRetry())
+	}
+}
+
 func TestTheTimelineLinksToADetachedWorkflow(t *testing.T) {
 	now := time.Now()
 	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "FAILED"}}, App: "shop", Axis: axis{Begin: now.Add(-time.Hour), End: now}}

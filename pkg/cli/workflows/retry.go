@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
@@ -25,6 +26,9 @@ func (a *App) retry(ctx context.Context, c Change, id string) Result {
 	if done.Parent != "" {
 		r.withParent = true
 		r.Hint = "A parent that has failed with its child goes on too."
+	}
+	if len(done.Held) > 0 {
+		r.Hint = strings.TrimSpace(r.Hint + ` An activity for which the workflow does not wait is held until it does. "dapr workflow explain" shows it.`)
 	}
 	return r
 }

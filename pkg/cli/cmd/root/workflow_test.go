@@ -27,6 +27,8 @@ type workflowHost struct {
 	instances []workflowapi.Instance
 	// refusals has error codes by instance.
 	refusals map[string]string
+	// held has the activities that each retry holds.
+	held []string
 	// firstID is the id of the task that the history has first.
 	firstID int
 	// waits replaces those of the instances, and others has the responses of more routes by their paths.
@@ -122,6 +124,9 @@ func (h *workflowHost) serve(t *testing.T) string {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.actions = append(h.actions, fmt.Sprintf("POST %s %s\n", strings.TrimPrefix(r.URL.Path, workflowapi.Path), body))
+		if h.held != nil {
+			return workflowapi.Retried{Held: h.held}
+		}
 		return workflowapi.Started{ID: "new"}
 	}
 	handle("POST ", note)

@@ -57,6 +57,15 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 	}
 }
 
+func TestARetrySaysThatItHoldsAnActivity(t *testing.T) {
+	for _, held := range [][]string{nil, {"charge"}} {
+		p := withWorkflows(t, &workflowHost{held: held, instances: []workflowapi.Instance{{ID: "late", Status: "FAILED"}}})
+		out, errOut, code := p.run("workflow", "-k", "retry", "late")
+		assert.Zero(t, code, errOut)
+		assert.Equal(t, held != nil, strings.Contains(out+errOut, "is held until"))
+	}
+}
+
 func TestABulkRetrySkipsTheFailedInstancesThatCannotGoOn(t *testing.T) {
 	h := &workflowHost{
 		instances: []workflowapi.Instance{

@@ -128,10 +128,11 @@ func newCmdRetry(opts *options) *cobra.Command {
 		Short: "Continue failed or stalled workflow instances",
 		Long: `Continue workflow instances that an error has failed or stalled, under the same IDs, together
 with their failed children and parents. No step with a recorded result runs again. The
-command refuses an instance that cannot go on safely, as after a compensation or a deadline.
+command refuses an instance that cannot go on safely, as after a compensation.
 With filters or --all, it skips such an instance if that is FAILED.
 
-An activity that waits for its next attempt runs at once; with filters, that needs
+A failed or unfinished activity runs again when the workflow waits for it, and is held until
+then. An activity that waits for its next attempt runs at once; with filters, that needs
 --filter-status RUNNING.`,
 		Example: `  dapr workflow retry a1
   dapr workflow retry --filter-max-age 1d --kubernetes --app-id shop
@@ -146,7 +147,7 @@ An activity that waits for its next attempt runs at once; with filters, that nee
 	})
 	errorFlag(cmd, &c.change.Error)
 	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let stalled instances fail with their errors, which their parents then get")
-	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Also continue a stalled child whose parent may no longer wait for it")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Continue a child without its parent, or start the held activities of a running instance")
 	cmd.MarkFlagsMutuallyExclusive("give-up", "force")
 	cmdutil.CommandLineOnly(cmd.Flags(), "give-up")
 	cmdutil.CommandLineOnly(cmd.Flags(), "force")

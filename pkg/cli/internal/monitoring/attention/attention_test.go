@@ -106,6 +106,12 @@ func TestAnActivityThatHangsLeadsToItsInstance(t *testing.T) {
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
 
+func TestAHeldActivityLeadsToItsInstance(t *testing.T) {
+	item := OfSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Held, Name: "order"}, Count: 2, Instance: "r1"})
+	assert.Equal(t, "A retry holds an activity in 2 instances of the workflow order in shop", item.Title)
+	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
+}
+
 func TestAQueueThatDoesNotMoveCountsTheTasksOfAllReplicas(t *testing.T) {
 	queue := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Queue, Name: "embed", Reason: "activity"}, Error: "held by", Count: 6, Since: longAgo, Instance: "r1"}
 	report := &symptom.Report{Symptoms: []symptom.Symptom{queue}}

@@ -102,7 +102,7 @@ func Of(e workflowapi.Explanation, course workflows.Course) *Fault {
 func mostRepeated(waits []workflowapi.Wait, steps []*workflows.Step) *Fault {
 	bySidecar := make(map[int32]workflowapi.Attempt)
 	for _, w := range waits {
-		if w.EventID != nil && w.Attempt.Number > 0 {
+		if w.EventID != nil && w.Attempt.Number > 0 && !w.Attempt.Postponed {
 			bySidecar[*w.EventID] = w.Attempt
 		}
 	}

@@ -21,6 +21,7 @@ func TestOnlyAStepThatIsRepeatedCountsAsRetrying(t *testing.T) {
 		pausing   = &workflows.Attempt{End: due, Failed: true, Error: "down", RetryAt: due}
 	)
 	ninth := []workflowapi.Wait{{EventID: new(int32(0)), Attempt: workflowapi.Attempt{Number: 9, Max: 20, LastError: "down", Next: due}}}
+	held := []workflowapi.Wait{{EventID: new(int32(0)), Attempt: workflowapi.Attempt{Number: 2, LastError: "down", Postponed: true}}}
 	type steps = [][]*workflows.Attempt
 	for name, c := range map[string]struct {
 		status string
@@ -33,6 +34,7 @@ func TestOnlyAStepThatIsRepeatedCountsAsRetrying(t *testing.T) {
 		"a successful retry":      {"RUNNING", steps{{pausing, completed}}, nil, nil},
 		"a terminated instance":   {"TERMINATED", steps{{pausing}}, nil, nil},
 		"a result after the wait": {"RUNNING", steps{{completed}}, ninth, nil},
+		"a held activity":         {"RUNNING", steps{{running}}, held, nil},
 		"a policy's pause":        {"RUNNING", steps{{pausing, pausing}}, nil, &workflowfault.Retry{Attempt: 3, Due: due}},
 		"a policy's attempt":      {"RUNNING", steps{{pausing, running}}, nil, &workflowfault.Retry{Attempt: 2}},
 		"activityRetries":         {"RUNNING", steps{{running}}, ninth, &workflowfault.Retry{Attempt: 9, Max: 20, Due: due}},
