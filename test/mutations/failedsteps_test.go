@@ -21,6 +21,22 @@ var failedStepBugs = []bug{
 		old: "Reopens: reopens", new: "Reopens: !BUG && reopens",
 	},
 	{
+		name: "a retry starts an activity that it should hold", file: "runtime/workflow/internal/reopen/holds.go", flags: withFailedSteps,
+		old: "if stillRuns || isFanOut && !needsWait {", new: "if BUG || stillRuns || isFanOut && !needsWait {",
+	},
+	{
+		name: "a held activity never starts", file: "runtime/workflow/engine/turn.go", flags: withFailedSteps,
+		old: "t.awaited = awaited", new: "if !BUG { t.awaited = awaited }",
+	},
+	{
+		name: "a held activity starts with another for which the code waits", file: "runtime/workflow/internal/reopen/holds.go", flags: withFailedSteps,
+		old: "waits, err = p.waitsFor(group...)", new: "waits, err = p.waitsFor(group...); if BUG { waits, err = p.waitsFor(held...) }",
+	},
+	{
+		name: "a held activity is sent like an open one", file: "runtime/workflow/internal/owed/steps.go", flags: withFailedSteps,
+		old: "r.Attempts[id].Paused()", new: "r.Attempts[id].Paused() && !(BUG && r.Attempts[id].Held())",
+	},
+	{
 		name: "a retry removes the result of a completed step", file: "runtime/workflow/internal/reopen/timeline.go", flags: withFailedSteps,
 		old: "if e.GetExecutionCompleted() == nil {", new: "if e.GetExecutionCompleted() == nil && (!BUG || e.GetTaskCompleted().GetTaskScheduledId() != 1) {",
 	},

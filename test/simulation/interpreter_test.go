@@ -91,6 +91,8 @@ func (k worker) begin(ctx *sdk.WorkflowContext, s step) (await func() string) {
 		return s.result
 	case opAll:
 		return k.beginAll(ctx, s.Steps)
+	case opDuring:
+		return func() string { return k.runDuring(ctx, s.Steps[0], s.Steps[1:]) }
 	}
 	return func() string {
 		if s.Op == opSpawn || s.Op == opContinue || s.Op == opCrash {
@@ -158,6 +160,19 @@ func (k worker) beginAll(ctx *sdk.WorkflowContext, steps []step) (await func() s
 		}
 		return "(" + strings.Join(results, " ") + ")"
 	}
+}
+
+func (k worker) runDuring(ctx *sdk.WorkflowContext, background step, others []step) string {
+	await := k.begin(ctx, background)
+	var results []string
+	for _, s := range others {
+		result := k.begin(ctx, s)()
+		if strings.HasPrefix(result, "error: ") {
+			return result
+		}
+		results = append(results, result)
+	}
+	return "(" + await() + " " + strings.Join(results, " ") + ")"
 }
 
 type activityInput struct {

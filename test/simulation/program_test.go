@@ -32,6 +32,7 @@ const (
 	opSpawn     operation = "spawn"      // a child that is not awaited
 	opAll       operation = "all"        // runs Steps at once
 	opAbandon   operation = "abandon"    // begins Steps, and awaits none
+	opDuring    operation = "during"     // begins the first of Steps, runs the others until one fails, and then awaits the first
 	opContinue  operation = "continue"   // as new
 	opCrash     operation = "crash"      // a turn that kills its worker
 	opDawdle    operation = "dawdle"     // a slow turn
@@ -109,7 +110,7 @@ func (s step) result() string {
 		return fmt.Sprint(s.Number, "@", s.App)
 	case opWait:
 		return signal
-	case opChild, opAll:
+	case opChild, opAll, opDuring:
 		return "(" + program{Steps: s.Steps}.result() + ")"
 	}
 	return string(s.Op)

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,18 +13,20 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// retriedPrefix begins the IDs of the story retryFamily.
+// retriedPrefix begins the IDs of the stories retryFamily and retryWithHolds.
 const retriedPrefix = "retried"
 
 // purgedDuringRetry is the error of a child that retention has purged between its dry run and its retry.
 const purgedDuringRetry = "cannot be retried, because it has been purged"
 
-var notContinued = rule{1, "a retry has not continued a failed instance"}
+var (
+	notContinued = rule{1, "a retry has not continued a failed instance"}
+	notHeld      = rule{2, "a retry has started a failed activity for which the code did not wait"}
+)
 
 // retryFamily lets a service fail a fan-out and its child, repairs the service, and retries one of the two. Both must then
 // have the model's result, and checkRepetitions finds any completed step that runs again.
 func (s *story) retryFamily() {
-	w := s.world
 	s.id = retriedPrefix + s.id
 	steps := s.healthyActivities(5, time.Second)
 	steps[2].NeedsService = s.chance(50)
@@ -31,20 +34,63 @@ func (s *story) retryFamily() {
 	child := step{Op: opChild, Number: 6, App: pick(s.dice, s.app.neighbours()...).id, Steps: steps[3:]}
 	childID := s.id + "_6"
 	s.launch(s.adopt(program{Steps: []step{steps[0], {Op: opAll, Steps: []step{steps[1], steps[2], child}}}}))
-	hasFailed := func() bool {
-		in := w.ledger.get(s.id)
-		return in != nil && in.status() == "FAILED"
-	}
-	await(shortBound, hasFailed)
-	s.changeTree(func(t *tree) { t.isRepaired = true })
-	if !hasFailed() {
+	if !s.repairAfterFailure() {
 		return
 	}
-
 	id := s.id
 	if child.App == s.app.id {
 		id = pick(s.dice, s.id, childID)
 	}
+	s.retryFailed(id)
+}
+
+// retryWithHolds lets a service fail three activities. The code never waits for the first, waits for the second only at
+// its end, and fails with the third. One retry must complete the instance.
+func (s *story) retryWithHolds() {
+	const pause = 3 * time.Second
+	w := s.world
+	s.id = retriedPrefix + s.id
+	steps := s.healthyActivities(3, time.Second)
+	for i := range steps {
+		steps[i].NeedsService = true
+	}
+	dropped, later, fatal := steps[0], steps[1], steps[2]
+	during := step{Op: opDuring, Steps: []step{later, {Op: opSleep, Number: 4, Time: pause}, fatal, {Op: opSleep, Number: 5, Time: pause}}}
+	s.launch(s.adopt(program{Steps: []step{{Op: opAbandon, Steps: []step{dropped}}, during}}))
+	if !s.repairAfterFailure() {
+		return
+	}
+	history := w.ledger.get(s.id).history
+	// An activity that has yet to fail goes on in the background.
+	allHaveFailed := len(history)-len(keptByRetry(history)) == len(steps)+1
+	repaired := time.Now()
+	s.retryFailed(s.id)
+	s.expect(notHeld, func() string {
+		for _, r := range w.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.instance == s.id }) {
+			isEarly := r.step == fmt.Sprint(s.id, "_", later.Number) && r.from.Before(repaired.Add(pause))
+			isUnawaited := isEarly || r.step == fmt.Sprint(s.id, "_", dropped.Number)
+			if isUnawaited && allHaveFailed && w.isUndisturbed(w.treeOf(s.id).began, r.from) {
+				w.violate(notHeld, "%s runs at %s", r.step, w.clock(r.from))
+			}
+		}
+		return ""
+	})
+}
+
+// repairAfterFailure repairs the story's service, and reports whether its instance has failed before that.
+func (s *story) repairAfterFailure() bool {
+	hasFailed := func() bool {
+		in := s.world.ledger.get(s.id)
+		return in != nil && in.status() == "FAILED"
+	}
+	await(shortBound, hasFailed)
+	s.changeTree(func(t *tree) { t.isRepaired = true })
+	return hasFailed()
+}
+
+// retryFailed retries a member of the story's family, and expects the topmost one to complete.
+func (s *story) retryFailed(id string) {
+	w := s.world
 	o := s.try(http.MethodPost, workflowapi.InstancePath(id, workflowapi.Retry), "{}")
 	// Retention may purge a member before its retry.
 	mayLackMember := func() bool {
@@ -65,7 +111,7 @@ func (s *story) retryFamily() {
 	})
 }
 
-// awaitsRetry reports whether an instance of retryFamily has failed. That story checks whether it may stay so.
+// awaitsRetry reports whether an instance of such a story has failed. The story checks whether it may stay so.
 func (in *instance) awaitsRetry() bool {
 	return strings.HasPrefix(in.id, retriedPrefix) && in.status() == "FAILED"
 }

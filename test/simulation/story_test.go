@@ -102,6 +102,7 @@ func (w *world) drawWorkload(d *dice) {
 	}
 	if has(failedSteps) && !has(timeouts) {
 		begin((*story).retryFamily, main, d.between(0, busyTime/2), false)
+		begin((*story).retryWithHolds, main, d.between(0, busyTime/2), false)
 	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
