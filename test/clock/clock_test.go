@@ -91,6 +91,7 @@ func TestWorld(t *testing.T) {
 		{"a timer beats a slow activity", a.slowActivity},
 		{"the time limit of an activity follows the clock", a.hungActivity},
 		{"the attempts of an activity follow the clock", a.attempts},
+		{"a held activity needs attention by the clock", a.heldActivity},
 		{"rates follow the clock", a.rates},
 		{"a jump passes a stalled workflow", a.stalled},
 		{"time is skipped for a waiting client", a.skip},

@@ -2,6 +2,8 @@ package clock
 
 import (
 	"errors"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -54,6 +57,25 @@ func (a *apps) addWorkflows(t *testing.T, r *task.TaskRegistry) {
 			tasks = append(tasks, c.CallActivity("meter", task.WithActivityAppID("mail"), task.WithActivityInput(in)))
 		}
 		return nil, errors.Join(tasks[0].Await(nil), tasks[1].Await(nil), tasks[2].Await(nil))
+	}))
+	require.NoError(t, r.AddWorkflowN("careless", func(c *task.WorkflowContext) (any, error) {
+		c.CallActivity("once", task.WithActivityInput("notify"))
+		if err := errors.Join(c.CreateTimer(time.Minute).Await(nil), c.CallActivity("once", task.WithActivityInput("charge")).Await(nil)); err != nil {
+			return nil, err
+		}
+		return nil, c.WaitForSingleEvent("go", day).Await(nil)
+	}))
+	var hasFailed sync.Map
+	require.NoError(t, r.AddActivityN("once", func(c task.ActivityContext) (any, error) {
+		var name string
+		if err := c.GetInput(&name); err != nil {
+			return nil, err
+		}
+		if _, isRepeated := hasFailed.LoadOrStore(name, true); !isRepeated {
+			return nil, errors.New("the first run fails")
+		}
+		a.note(name)
+		return true, nil
 	}))
 	require.NoError(t, r.AddWorkflowN("fragile", func(c *task.WorkflowContext) (any, error) {
 		return nil, c.CallActivity("flaky").Await(nil)
@@ -161,6 +183,31 @@ func (a *apps) attempts(t *testing.T) {
 	a.advance(t, 7*time.Hour)
 	assert.Len(t, a.take(), 3)
 	assert.Equal(t, "FAILED", a.status(t, id))
+}
+
+func (a *apps) heldActivity(t *testing.T) {
+	id := string(a.run(t, "careless", nil))
+	retry := workflowapi.InstancePath(id, workflowapi.Retry)
+	symptoms := func() string { return do(t, a.shop, "GET", "/v1.0-alpha1/symptoms", "") }
+	a.quiet(t)
+	a.advance(t, time.Hour)
+	do(t, a.shop, "POST", retry, "{}")
+	a.quiet(t)
+	assert.Equal(t, []string{"charge"}, a.take())
+	assert.Contains(t, do(t, a.shop, "GET", workflowapi.InstancePath(id, workflowapi.ExplainPart), ""), "dapr workflow retry "+id+" --force")
+	a.advance(t, 9*time.Minute)
+	assert.NotContains(t, symptoms(), `"held"`)
+	a.advance(t, 2*time.Minute)
+	// A sidecar reuses its last report for a moment.
+	eventually.True(t, func() bool { return strings.Contains(symptoms(), `"held"`) }, "the hold needs attention")
+	assert.Regexp(t, `"kind":"held","name":"careless"[^}]*"count":1[^}]*"instance":"`+id, symptoms())
+	assert.Empty(t, a.take())
+
+	do(t, a.shop, "POST", retry, `{"force": true}`)
+	a.quiet(t)
+	assert.Equal(t, []string{"notify"}, a.take())
+	eventually.True(t, func() bool { return !strings.Contains(symptoms(), `"held"`) }, "the entry ends")
+	a.advance(t, day)
 }
 
 type tenant struct {

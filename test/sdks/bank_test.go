@@ -194,6 +194,7 @@ func TestNobodyPaysTwice(t *testing.T) {
 					})
 				}
 				running.Wait()
+				checkHolds(s, b)
 			})
 		})
 	}
@@ -203,10 +204,6 @@ func (o outage) check(s *shop, b *bank, id string, afterEffect, tooEarly bool) {
 	t := s.t
 	retry := func(id string) rig.Answer {
 		return s.Call(http.MethodPost, workflowapi.InstancePath(id, workflowapi.Retry), "{}")
-	}
-	mustRetry := func(id string) {
-		response := retry(id)
-		require.Equal(t, http.StatusOK, response.Status, response.Body)
 	}
 	failed, _, _ := strings.Cut(id+o.failing[0], "/")
 	awaitFailure := func() {
@@ -219,18 +216,18 @@ func (o outage) check(s *shop, b *bank, id string, afterEffect, tooEarly bool) {
 	awaitFailure()
 	before := s.get(id, workflowapi.HistoryPart)
 	if tooEarly && o.refusal == "" {
-		mustRetry(failed)
+		s.mustRetry(failed, "{}")
 		awaitFailure()
 	}
 
 	recordedFailures := strings.Count(s.get(id, workflowapi.HistoryPart), `"taskFailed"`)
 	repair()
 	if o.refusal == "" {
-		mustRetry(id)
+		s.mustRetry(id, "{}")
 		// A failure that the history lacked may still have been on its way from the bank.
 		for range len(o.failing) - max(1, recordedFailures) {
 			if s.awaitStatus(id, o.status, "FAILED", "STALLED") != o.status {
-				mustRetry(id)
+				s.mustRetry(id, "{}")
 			}
 		}
 	} else {

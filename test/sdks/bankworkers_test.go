@@ -30,7 +30,9 @@ type flowContext struct {
 	step  func(name, item string, attempts int) future
 	child func(name, item string) future
 	// event waits without a timeout if that is negative.
-	event         func(timeout time.Duration) (string, error)
+	event func(timeout time.Duration) (string, error)
+	// isCanceled races a step against an event. It is nil for the Go SDK, which has no races.
+	isCanceled    func(name string) (bool, error)
 	pause         func() error
 	continueAsNew func(input string)
 	// awaitsAll says that a fan-out does not end at its first error.
@@ -82,6 +84,26 @@ var patternCode = map[string]func(c flowContext) error{
 			}
 		}
 		return nil
+	},
+	"settle": func(c flowContext) error {
+		c.step("notify", "x", 1)
+		price := c.step("price", "x", 1)
+		if _, err := c.event(24 * time.Hour); err != nil {
+			return err
+		}
+		if err := c.step("charge", "x", 1)(); err != nil {
+			return err
+		}
+		return price()
+	},
+	"hurry": func(c flowContext) error {
+		if canceled, err := c.isCanceled("charge"); !canceled {
+			return err
+		}
+		if err := c.step("release", "x", 1)(); err != nil {
+			return err
+		}
+		return c.step("notify", "x", 1)()
 	},
 	"watch": func(c flowContext) error {
 		if err := c.step("check", c.input, 2)(); err != nil || c.input == "last" {
@@ -196,6 +218,13 @@ func dotNetContext(c *dotnet.Context, input string) flowContext {
 				data, err = c.Await(c.WaitWithin("event", timeout))
 			}
 			return strings.Trim(data, `"`), err
+		},
+		isCanceled: func(name string) (bool, error) {
+			step := c.CallActivity(name, strconv.Quote(c.InstanceID+"/"+name+"/x"))
+			if c.WhenAny(step, c.Wait("event")) != step {
+				return true, nil
+			}
+			return false, c.WhenAll(step)
 		},
 		pause:         func() error { return c.WhenAll(c.CreateTimer(shortPause)) },
 		continueAsNew: func(input string) { c.ContinueAsNew(strconv.Quote(input)) },

@@ -22,12 +22,17 @@ public class Bank implements Workflow, WorkflowActivity {
   static final Duration PAUSE = Duration.ofMillis(10);
   static final WorkflowTaskOptions RETRY = new WorkflowTaskOptions(
       WorkflowTaskRetryPolicy.newBuilder().setMaxNumberOfAttempts(2).setFirstRetryInterval(PAUSE).build());
-  static final Map<String, WorkflowStub> PATTERNS = Map.of(
-      "deliver", ctx -> step(ctx, "send", "x", RETRY).await(),
-      "quote", ctx -> ctx.allOf(List.of("a", "b", "c").stream().map(item -> step(ctx, "price", item, null)).toList()).await(),
-      "batch", ctx -> List.of("a", "b").forEach(item -> tolerate(child(ctx, "order", item))),
-      "rollout", ctx -> ctx.allOf(List.of(child(ctx, "deploy", "a"), child(ctx, "deploy", "b"))).await(),
-      "review", Bank::review, "order", Bank::order, "watch", Bank::watch, "cart", Bank::cart, "reindex", Bank::reindex, "deploy", Bank::deploy);
+  static final Map<String, WorkflowStub> PATTERNS = Map.ofEntries(
+      pattern("deliver", ctx -> step(ctx, "send", "x", RETRY).await()),
+      pattern("quote", ctx -> ctx.allOf(List.of("a", "b", "c").stream().map(item -> step(ctx, "price", item, null)).toList()).await()),
+      pattern("batch", ctx -> List.of("a", "b").forEach(item -> tolerate(child(ctx, "order", item)))),
+      pattern("rollout", ctx -> ctx.allOf(List.of(child(ctx, "deploy", "a"), child(ctx, "deploy", "b"))).await()),
+      pattern("review", Bank::review), pattern("order", Bank::order), pattern("settle", Bank::settle), pattern("hurry", Bank::hurry),
+      pattern("watch", Bank::watch), pattern("cart", Bank::cart), pattern("reindex", Bank::reindex), pattern("deploy", Bank::deploy));
+
+  static Map.Entry<String, WorkflowStub> pattern(String name, WorkflowStub code) {
+    return Map.entry(name, code);
+  }
 
   static Task<String> step(WorkflowContext ctx, String name, String item, WorkflowTaskOptions options) {
     return ctx.callActivity(name, ctx.getInstanceId() + "/" + name + "/" + item, options, String.class);
@@ -62,6 +67,24 @@ public class Bank implements Workflow, WorkflowActivity {
       compensations.forEach(name -> step(ctx, name, "x", RETRY).await());
       throw e;
     }
+  }
+
+  static void settle(WorkflowContext ctx) {
+    step(ctx, "notify", "x", null);
+    var price = step(ctx, "price", "x", null);
+    ctx.waitForExternalEvent("event", Duration.ofDays(1), String.class).await();
+    step(ctx, "charge", "x", null).await();
+    price.await();
+  }
+
+  static void hurry(WorkflowContext ctx) {
+    var charge = step(ctx, "charge", "x", null);
+    if (ctx.anyOf(charge, ctx.waitForExternalEvent("event", String.class)).await() == charge) {
+      charge.await();
+      return;
+    }
+    step(ctx, "release", "x", null).await();
+    step(ctx, "notify", "x", null).await();
   }
 
   static void watch(WorkflowContext ctx) {

@@ -51,6 +51,22 @@ const workflows = {
       throw error;
     }
   },
+  async *settle(ctx) {
+    step(ctx, "notify");
+    const price = step(ctx, "price");
+    yield ctx.waitForExternalEvent("event");
+    yield step(ctx, "charge");
+    yield price;
+  },
+  async *hurry(ctx) {
+    const charge = step(ctx, "charge");
+    if ((yield ctx.whenAny([charge, ctx.waitForExternalEvent("event")])) === charge) {
+      charge.getResult();
+      return;
+    }
+    yield step(ctx, "release");
+    yield step(ctx, "notify");
+  },
   async *watch(ctx, state) {
     yield step(ctx, "check", state);
     if (state === "last") return;

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Any
 from urllib.request import urlopen
 
-from dapr.ext.workflow import DaprWorkflowContext, RetryPolicy, TaskFailedError, WorkflowRuntime, when_all
+from dapr.ext.workflow import DaprWorkflowContext, RetryPolicy, TaskFailedError, WorkflowRuntime, when_all, when_any
 
 Steps = Generator[Any, Any, None]
 PAUSE = timedelta(milliseconds=10)
@@ -60,6 +60,23 @@ def order(ctx: DaprWorkflowContext, _: str) -> Steps:
         raise
 
 
+def settle(ctx: DaprWorkflowContext, _: str) -> Steps:
+    step(ctx, "notify")
+    price = step(ctx, "price")
+    yield ctx.wait_for_external_event("event", timeout=timedelta(days=1))
+    yield step(ctx, "charge")
+    yield price
+
+
+def hurry(ctx: DaprWorkflowContext, _: str) -> Steps:
+    charge = step(ctx, "charge")
+    if (yield when_any([charge, ctx.wait_for_external_event("event")])) is charge:
+        charge.get_result()
+    else:
+        yield step(ctx, "release")
+        yield step(ctx, "notify")
+
+
 def watch(ctx: DaprWorkflowContext, state: str) -> Steps:
     yield step(ctx, "check", state, RETRY)
     if state != "last":
@@ -90,7 +107,7 @@ def deploy(ctx: DaprWorkflowContext, _: str) -> Steps:
 
 
 runtime = WorkflowRuntime()
-for workflow in deliver, quote, batch, rollout, review, order, watch, cart, reindex, deploy:
+for workflow in deliver, quote, batch, rollout, review, order, settle, hurry, watch, cart, reindex, deploy:
     runtime.register_workflow(workflow)
 for activity in sys.argv[1:]:
     runtime.register_activity(lambda _, key: urlopen(os.environ["BANK"] + key).read().decode(), name=activity)
