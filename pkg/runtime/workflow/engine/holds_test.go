@@ -363,21 +363,22 @@ func TestAStoredAbandonedActivityRunsOnlyOnceTheCodeWaitsForIt(t *testing.T) {
 }
 
 func TestAStoredAbandonedActivityOutlastsTheNextRetry(t *testing.T) {
+	var isFixed atomic.Bool
 	failsAgain := func(c *dotnet.Context, charge *dotnet.Task) error {
 		c.WhenAny(c.Wait("fail"))
-		if err := c.WhenAll(c.CallActivity("invoice", "")); err != nil {
-			return err
+		if !isFixed.Load() {
+			return assert.AnError
 		}
 		return comeBackAfterEvent(c, charge)
 	}
 	withSDK(t, afterRace("timer", failsAgain), nil, func(t *testing.T, env *environment) {
 		env.retryAsFormerRelease(`{"count":1,"abandoned":{"0":0}}`, func() failures.Attempts { return nil })
-		env.outage.begin(1, "fail")
 		require.NoError(t, env.raise("i", "fail", `"1"`))
 		require.Equal(t, "FAILED", env.status("i", time.Hour))
-		env.outage.end()
+		isFixed.Store(true)
 		assert.Equal(t, []string{"charge"}, env.retry("i").Held)
 		env.restart()
+		require.NoError(t, env.engine().Recover(t.Context(), "i"))
 		require.Equal(t, "RUNNING", env.status("i", time.Hour))
 		assert.Equal(t, 1, env.runsOf("charge"))
 	})

@@ -1,6 +1,7 @@
 package reopen_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -80,6 +81,23 @@ func TestEachTurnStartsSomeOfManyAwaitedActivities(t *testing.T) {
 		require.NotEmpty(t, r.release(t))
 		require.LessOrEqual(t, r.replays, 64)
 	}
+}
+
+func TestATurnFindsAJavaScriptFanOutThatIsAwaited(t *testing.T) {
+	// Its SDK fails at the second failure of a fan-out.
+	r := holding(t, 2)
+	r.code = func(c *dotnet.Context) error {
+		first, second := c.CallActivity("charge", "1"), c.CallActivity("charge", "1")
+		failed := c.WhenAny(first, second)
+		branches(c, refund)
+		if failed == first {
+			c.WhenAny(second)
+		} else {
+			c.WhenAny(first)
+		}
+		return errors.New("Task is already completed")
+	}
+	assert.Equal(t, []int32{0, 1}, r.release(t))
 }
 
 func TestATurnWithoutHoldsCostsNothing(t *testing.T) {
