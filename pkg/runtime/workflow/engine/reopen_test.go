@@ -58,6 +58,10 @@ func relatives() map[string]task.Workflow {
 		"catches":     func(c *task.WorkflowContext) (any, error) { return child(c, "order", "1").Await(nil) == nil, nil },
 		"catchesSaga": func(c *task.WorkflowContext) (any, error) { return child(c, "saga", "1").Await(nil) == nil, nil },
 		"catchesPair": func(c *task.WorkflowContext) (any, error) { return child(c, "pair", "1").Await(nil) == nil, nil },
+		"leavesChild": func(c *task.WorkflowContext) (any, error) {
+			child(c, "besideChild", "1")
+			return nil, errors.Join(c.CreateTimer(time.Second).Await(nil), call(c, "cancel").Await(nil))
+		},
 		"inTurn": func(c *task.WorkflowContext) (any, error) {
 			first, second := child(c, "order", "1"), child(c, "order", "2")
 			if err := first.Await(nil); err != nil {
@@ -195,6 +199,18 @@ func TestAChildContinuesIfItsParentWaitsForItAfterATimer(t *testing.T) {
 			assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
 		})
 	}
+}
+
+func TestARetryEndsThePauseOfAChildThatItsParentHasLeft(t *testing.T) {
+	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+		env.outage.begin(3, "fail")
+		require.NoError(t, env.create("leavesChild", "i"))
+		require.Equal(t, "COMPLETED", env.status("i", 2*time.Second))
+		env.outage.end()
+		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}}, env.retry("i1"))
+		assert.Equal(t, workflowapi.RefusedParent, env.retry("i1").Refused)
+		assert.Equal(t, "COMPLETED", env.status("i1", 10*time.Minute))
+	})
 }
 
 func TestOneRetryContinuesTheChildrenThatAParentAwaitsInTurn(t *testing.T) {

@@ -120,7 +120,11 @@ func (o *operation) run(ctx context.Context) (err error) {
 		return err
 	}
 	if o.asksParent() {
-		if err := o.askParent(ctx); err != nil || o.done.Parent != "" {
+		err := o.askParent(ctx)
+		if errors.As(err, new(*Refusal)) && o.From == FromUser && !o.state.hasError {
+			return o.endOwnPauses(ctx, err)
+		}
+		if err != nil || o.done.Parent != "" {
 			return err
 		}
 	}
@@ -139,6 +143,15 @@ func (o *operation) run(ctx context.Context) (err error) {
 		o.done.Parent = o.id
 	}
 	return o.continueChildren(ctx)
+}
+
+// endOwnPauses serves a request whose children must not continue, and returns the refusal if that leaves nothing to do.
+func (o *operation) endOwnPauses(ctx context.Context, refusal error) (err error) {
+	o.checked = make(map[int32]Response)
+	if o.status, err = o.owner.Visit(ctx, o.visit); err != nil || o.commit != nil {
+		return err
+	}
+	return refusal
 }
 
 // asksParent is false for a request that can only end pauses, because those attempts would begin anyway.
