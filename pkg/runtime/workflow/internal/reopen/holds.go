@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-
-	"github.com/dapr/durabletask-go/api/protos"
 )
 
 // A retry cannot tell a call that the code has dropped from one to which it will come back. So it holds both, and each later
@@ -83,11 +81,6 @@ func Awaited(in Instance) (ids []int32, _ error) {
 	if !in.Attempts.HasPostponed() {
 		return nil, nil
 	}
-	replays, run := 0, in.Replay
-	in.Replay = func(past, events []*event) (*protos.WorkflowResponse, error) {
-		replays++
-		return run(past, events)
-	}
 	t := newTimeline(in)
 	t.fatal = nil // The turn may end a stall.
 	held := slices.DeleteFunc(slices.Clone(t.open), func(c call) bool { return !in.Attempts[c.Begun.GetEventId()].Postponed() })
@@ -96,7 +89,7 @@ func Awaited(in Instance) (ids []int32, _ error) {
 	}
 	p, err := t.probeWithout(nil)
 	// A group for which the code waits is halved. If the replays run out, the results of those that were found cause the next turn.
-	for groups := [][]call{held}; err == nil && len(groups) > 0 && replays+replaysPerTest <= maxTurnReplays; {
+	for groups := [][]call{held}; err == nil && len(groups) > 0 && t.replays+replaysPerTest <= maxTurnReplays; {
 		group := groups[0]
 		groups = groups[1:]
 		var waits bool

@@ -82,6 +82,7 @@ func (t *timeline) replay(past, events []*event) (*protos.WorkflowResponse, erro
 	if t.Replay == nil {
 		return nil, ErrNeedsReplay
 	}
+	t.replays++
 	return t.Replay(past, events)
 }
 
@@ -203,8 +204,8 @@ func (t *timeline) fatalCall(fatal *protos.TaskFailureDetails) (call, bool) {
 // an event, so the code may have reached such a wait without a step.
 func (p *probe) ignores(removed []call) (bool, error) {
 	isLast := !p.hasSucceededSince(p.recorded) && !p.keepsLateFailure() && len(p.lateSignals()) == 0
-	if p.idle.ends || isLast {
-		return p.idle.ends, nil
+	if isLast {
+		return false, nil
 	}
 	if failsLater, err := p.failing(removed...); err != nil || failsLater.actions == p.idle.actions {
 		return true, err

@@ -42,6 +42,8 @@ type timeline struct {
 	held map[*event]bool
 	// ahead says that reopenWindow has moved the fence back.
 	ahead bool
+	// replays counts the calls of Replay.
+	replays int
 }
 
 // call is an activity or a child across the attempts of a retry policy. Its Step is the last attempt or pause.

@@ -141,7 +141,10 @@ func (p *probe) probeAfter(first []*event) (_ *probe, err error) {
 func (t *timeline) withoutRejected() (*timeline, error) {
 	removed := t.removable()
 	history, _ := t.without(removed)
-	rejected := make(failures.Attempts)
+	in := t.Instance
+	in.Inbox = slices.Clone(t.Inbox)
+	in.Attempts = make(failures.Attempts)
+	maps.Copy(in.Attempts, t.Attempts)
 	for _, e := range t.events[t.recorded:] {
 		kind, id, isResult := dedup.Of(e)
 		if step, _ := t.steps.Get(id); !isResult || kind == dedup.KindTimer || step.At >= t.fence || len(removed) == 0 {
@@ -152,21 +155,16 @@ func (t *timeline) withoutRejected() (*timeline, error) {
 			return nil, err
 		}
 		if o.rejects {
-			rejected[id] = t.Attempts[id].Hold()
+			in.Attempts[id] = in.Attempts[id].Hold()
+			in.Inbox = slices.DeleteFunc(in.Inbox, func(other *event) bool {
+				_, of, isResult := dedup.Of(other)
+				return isResult && of == id
+			})
 		}
 	}
-	if len(rejected) == 0 {
+	if len(in.Inbox) == len(t.Inbox) {
 		return t, nil
 	}
-	in := t.Instance
-	in.Inbox = slices.DeleteFunc(slices.Clone(in.Inbox), func(e *event) bool {
-		_, id, isResult := dedup.Of(e)
-		_, isRejected := rejected[id]
-		return isResult && isRejected
-	})
-	in.Attempts = make(failures.Attempts)
-	maps.Copy(in.Attempts, t.Attempts)
-	maps.Copy(in.Attempts, rejected)
 	rest := newTimeline(in)
 	rest.fence, rest.ahead = t.fence, t.ahead
 	return rest, nil
