@@ -129,5 +129,6 @@ func (h *Host) discards(a Actor, name string) bool {
 		return false
 	}
 	isStale := m.state != nil && m.state.Freshness() == fenced.Stale
-	return m.resetting || isStale && !m.instance.toldToDeactivate.IsZero()
+	isLeaving := isStale && !m.instance.toldToDeactivate.IsZero()
+	return m.resetting || isLeaving
 }
