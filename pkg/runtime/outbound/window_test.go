@@ -72,14 +72,18 @@ func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
 	}
 }
 
-// Only timeouts show the capacity of a server whose driver declares none. They use up a retry of their handlers.
-func TestFewHandlersFailAtAServerWithoutALimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := newDatabase(0)
-		start := time.Now()
-		assert.Greater(t, successes(d.fire(t.Context(), 3000, d.save)), 2500, "about 200 are in flight when the first times out")
-		assert.Less(t, time.Since(start), 90*time.Second, "the store needs 76 s")
-	})
+// The calls wait in the server, so only their duration shows its capacity before they time out.
+func TestHandlersSlowDownBeforeAServerWithoutALimitTimesOut(t *testing.T) {
+	for _, duration := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDatabase(0)
+			d.duration.Store(int64(duration))
+			start := time.Now()
+			assert.Equal(t, 3000, successes(d.fire(t.Context(), 3000, d.save)), duration)
+			assert.EqualValues(t, 3000, d.begun.Load(), duration)
+			assert.Less(t, time.Since(start), 3000*duration/4*12/10, duration)
+		})
+	}
 }
 
 // The model takes any number of calls, at first in half a second and then in three.

@@ -29,9 +29,8 @@ type loweredLimit struct {
 	// since is when the limit began, and drained when the server had finished the calls from before.
 	since, drained time.Time
 	// resumed is the limit from then on, and usual the longest duration of a call among at most few.
-	resumed, few int
-	usual        time.Duration
-	probeEvery   time.Duration
+	resumed, few      int
+	usual, probeEvery time.Duration
 }
 
 // raise notes a response. The limit doubles in each round trip until that makes the calls slower, because the server may
@@ -67,20 +66,17 @@ func (q *Queue) endUnusedLimit(now time.Time) {
 
 // needsProbe reports whether a new call passes the queue, to find out whether the server has recovered. The caller holds q.mu.
 func (q *Queue) needsProbe(now time.Time) bool {
-	isDue := q.lowered.calls > 0 && q.lowered.drained.IsZero() && now.Sub(q.lastStart) >= q.lowered.probeEvery
-	return isDue && (q.declared() == 0 || q.inFlight < q.declared())
-}
-
-func (q *Queue) declared() int {
-	if q.driver == nil {
-		return 0
-	}
-	return q.driver.MaxInFlight()
+	isBinding := q.lowered.calls > 0 && q.limit() == int(q.lowered.calls)
+	return isBinding && q.lowered.drained.IsZero() && now.Sub(q.lastStart) >= q.lowered.probeEvery
 }
 
 // limit returns how many calls may be in flight, or 0 for any number. The caller holds q.mu.
 func (q *Queue) limit() int {
-	lowered, declared := int(q.lowered.calls), q.declared()
+	lowered := int(q.lowered.calls)
+	if q.driver == nil {
+		return lowered
+	}
+	declared := q.driver.MaxInFlight()
 	if _, adapts := q.driver.(Adaptive); adapts || lowered == 0 || declared > 0 && declared < lowered {
 		return declared
 	}

@@ -61,9 +61,7 @@ func (l *Load) Queue(component string) *Queue {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.queues[component] == nil {
-		l.queues[component] = q
-	}
+	l.queues[component] = cmp.Or(l.queues[component], q)
 	return l.queues[component]
 }
 
@@ -94,7 +92,8 @@ func (l *Load) eachQueue(f func(*Queue)) {
 type pressure struct {
 	requests                  int
 	lastRequest, lastLongWait time.Time
-	inQueue                   time.Duration // the longest current wait
+	// inQueue is the longest current wait, and inServer the duration of a server's quickest recent call, if that nears its timeout.
+	inQueue, inServer time.Duration
 }
 
 func (l *Load) pressure(now time.Time) (p pressure) {
@@ -104,6 +103,9 @@ func (l *Load) pressure(now time.Time) (p pressure) {
 		p.requests += q.timedRequests
 		if oldest := q.oldestRequest(); oldest != nil && q.timedRequests > 0 {
 			p.inQueue = max(p.inQueue, now.Sub(oldest.Value.(*waiter).arrived))
+		}
+		if quickest := slices.Min(q.durations[:]); quickest > q.timeout/4 && q.timedRequests > 0 {
+			p.inServer = max(p.inServer, quickest)
 		}
 	})
 	return p

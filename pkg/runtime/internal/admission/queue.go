@@ -65,8 +65,8 @@ type Queue struct {
 	served, unansweredInARow              int
 	// durations has those of the last served calls, by their number.
 	durations [initialWindow / 2]time.Duration
-	// quickest is the shortest duration of a served call since the component was last idle.
-	quickest time.Duration
+	// quickest is the shortest duration of a served call since the component was last idle, and timeout that of the last request.
+	quickest, timeout time.Duration
 	// lastSpared is when a crowded call last lowered no limit, because the server seemed slow by nature.
 	lastSpared time.Time
 	// Until overtakingUntil, a request is overtaken once it has waited for overtakeAfter.
@@ -146,7 +146,7 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 	}
 	if slot.isTimedRequest() {
 		q.timedRequests++
-		q.lastRequest = now
+		q.lastRequest, q.timeout = now, call.Timeout
 	}
 	q.endUnusedLimit(now)
 	q.admit(now) // the driver's limit may have grown

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -112,8 +113,7 @@ func Begin(ctx context.Context) { _ = requestOf(ctx).begin(nil) }
 func (r *Request) noteTimeout(byOverload bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.timedOut = true
-	r.overloaded = r.overloaded || byOverload
+	r.timedOut, r.overloaded = true, r.overloaded || byOverload
 }
 
 // classIn returns the class of the request's next call in q. A nil request is stored work.
@@ -140,9 +140,7 @@ func (r *Request) begin(q *Queue) error {
 		return r.refusal
 	}
 	r.begun = true
-	if r.first == nil {
-		r.first = q
-	}
+	r.first = cmp.Or(r.first, q)
 	return nil
 }
 

@@ -23,8 +23,8 @@ const (
 // Window limits how many handlers the app runs for one source of stored work, such as a subscription or the reminders
 // of an actor type, so that their requests do not run out of time. It only ever delays work.
 //
-// The sidecar cannot tell which handler has sent a request. So a window shrinks only if the requests that wait in a queue
-// have increased with its handlers, and if those handlers have become slower. Otherwise it grows, however slow a server is.
+// The sidecar cannot tell which handler has sent a request. So a window shrinks only if the waiting requests have
+// increased with its handlers, and if those handlers have become slower. Otherwise it grows.
 //
 // A Window is safe for concurrent use. A nil *Window never waits.
 type Window struct {
@@ -36,7 +36,7 @@ type Window struct {
 	waiting list.List // of *Pass
 	// foreign is the number of requests at the components that do not come from these handlers.
 	foreign int
-	// usual is how long a handler takes whose requests wait in no queue, or 0.
+	// usual is how long a handler takes that no component delays, or 0.
 	usual time.Duration
 	// ended counts the handlers since the last call of check.
 	ended                int
@@ -111,11 +111,12 @@ func (p *Pass) Leave(failed bool) {
 	involved, delay := w.involvement(load)
 	switch {
 	case failed:
-	case w.usual == 0 && (took-delay).Abs() < took/2: // the wait in the queue explains this duration
-		w.usual = max(took-delay, 1)
+	case w.usual == 0 && (took-load.inQueue).Abs() < took/2: // the wait in the queue explains this duration
+		w.usual = max(took-load.inQueue, 1)
 	case w.usual == 0:
 		w.usual = took
-	case delay <= targetDelay && !load.lastLongWait.After(p.start):
+	case load.lastLongWait.After(p.start):
+	case delay <= targetDelay && load.inServer == 0, w.running <= fewCalls: // a server that is slow for a few is not busy
 		w.usual += (took - w.usual) / fewCalls
 	}
 	// While each handler runs once, the window loses the part of their time that they wait too long, or grows by half.
@@ -124,7 +125,7 @@ func (p *Pass) Leave(failed bool) {
 		excess := max(0, took-w.usual-targetDelay).Seconds() / took.Seconds()
 		w.limit = max(fewCalls, min(w.limit, float64(w.running+1))-excess)
 		w.lastShrunk = now
-	case w.waiting.Len() == 0, w.limit >= maxWindow && took < slowHandler:
+	case w.waiting.Len() == 0, w.limit >= maxWindow && took < slowHandler, involved && delay > load.inQueue: // the last is a server's delay
 	case now.Sub(w.lastShrunk) < cautiousFor && (delay <= targetDelay || took > w.usual):
 		w.limit += 0.5 / fewCalls
 	default:
@@ -159,11 +160,15 @@ func (w *Window) Run(ctx context.Context, notRun error, handle func() error) err
 	}
 }
 
-// involvement reports whether an eighth of the handlers may be waiting for components, and by how much the queues
+// involvement reports whether an eighth of the handlers may be waiting for components, and by how much those
 // delay a request. The caller holds w.mu.
 func (w *Window) involvement(p pressure) (involved bool, delay time.Duration) {
 	w.foreign = min(w.foreign, p.requests)
-	return p.requests-w.foreign > w.running/8, p.inQueue
+	involved = p.requests-w.foreign > w.running/8
+	if w.usual > 0 && p.inServer > w.usual+slowHandler/2 { // a driver without a limit lets its calls wait in the server
+		return involved, max(p.inQueue, p.inServer)
+	}
+	return involved, p.inQueue
 }
 
 // admit starts waiting handlers while the window has room. The caller holds w.mu.
