@@ -15,8 +15,12 @@ import (
 // An address stays valid while its connection lives, because the process that the resolver has found is still at the other
 // end. So calls go on when multicast is lost for a while, or a peer pauses until its registration expires.
 
-// backgroundLookupTimeout limits a lookup for which no call waits.
-const backgroundLookupTimeout = 10 * time.Second
+const (
+	// lookupPatience is how long a call waits for the resolver if a sidecar of the app is connected.
+	lookupPatience = 100 * time.Millisecond
+	// backgroundLookupTimeout limits a lookup for which no call waits.
+	backgroundLookupTimeout = 10 * time.Second
+)
 
 // unresolved is an app that the resolver has last failed to find, and to which calls use the live connections.
 type unresolved struct {
@@ -25,7 +29,7 @@ type unresolved struct {
 }
 
 // resolve returns a sidecar of the app: one that the resolver finds, or else one that is still connected. A failing lookup can
-// take seconds, so only the first call waits for it. The later ones repeat it in the background.
+// take seconds, so only the first call waits for it, and only briefly. The later ones repeat it in the background.
 func (b *Block) resolve(ctx context.Context, c callee) (peer.Target, error) {
 	if _, hasFailed := b.unresolved.Load(c); hasFailed {
 		if to, ok := b.connectedSidecar(c); ok {
@@ -33,13 +37,23 @@ func (b *Block) resolve(ctx context.Context, c callee) (peer.Target, error) {
 			return to, nil
 		}
 	}
-	to, err := b.lookUp(ctx, c)
+	patient, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	defer time.AfterFunc(lookupPatience, func() {
+		if len(b.peers.Connected(c.appID, c.namespace)) > 0 {
+			giveUp()
+		}
+	}).Stop()
+	to, err := b.lookUp(patient, c)
 	if err == nil || ctx.Err() != nil {
 		return to, err
 	}
 	if to, ok := b.connectedSidecar(c); ok {
 		b.o.Log.Debug("calls use the open connections to an app that the name resolution does not find", "app", c.appID, "error", err)
 		return to, nil
+	}
+	if patient.Err() != nil { // the connection has ended since
+		return b.lookUp(ctx, c)
 	}
 	return peer.Target{}, err
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 	"github.com/stretchr/testify/require"
@@ -81,6 +82,23 @@ func TestConnectedReplicasGetTheCallsWhileTheResolverFails(t *testing.T) {
 	require.ElementsMatch(t, []string{"first", "second"}, []string{caller.who(t), caller.who(t)}, "no call waits for a resolver that has failed")
 	close(goOn)
 	eventually.True(t, func() bool { return caller.who(t) == "third" }, "calls follow the resolver again")
+}
+
+func TestNoCallWaitsForASilentResolverWhileAReplicaIsConnected(t *testing.T) {
+	caller, resolver := startScriptedCaller(t)
+	resolver.set(startNamedReplica(t, "first"), nil)
+	require.Equal(t, "first", caller.who(t))
+	var cause atomic.Pointer[error]
+	resolver.respond.Store(new(func(ctx context.Context) (string, error) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Minute):
+		}
+		cause.CompareAndSwap(nil, new(ctx.Err()))
+		return "", errLostApp
+	}))
+	require.Equal(t, "first", caller.who(t))
+	require.ErrorIs(t, *cause.Load(), context.Canceled)
 }
 
 func TestProxiedCallsGoOnWhileTheResolverFails(t *testing.T) {
