@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -428,9 +429,14 @@ func TestABackupAfterALostDatabaseKeepsTheFormerOne(t *testing.T) {
 		s.Stop()
 		return exits(own.transfer("export", "-o", file), 0)
 	}
-	const orders = `[{"key":"a","value":1},{"key":"b","value":1},{"key":"c","value":1}]`
+	var saves, deletions []string
+	for i := range 30 {
+		saves = append(saves, fmt.Sprintf(`{"key":"order%d","value":1}`, i))
+		deletions = append(deletions, fmt.Sprintf(`{"operation":"delete","request":{"key":"order%d"}}`, i))
+	}
+	orders := "[" + strings.Join(saves, ",") + "]"
 	require.NotContains(t, backUpAfter(http.MethodPost, "", orders), "kept")
-	require.NotContains(t, backUpAfter(http.MethodDelete, "/a", ""), "kept")
+	require.NotContains(t, backUpAfter(http.MethodDelete, "/order0", ""), "kept")
 
 	good, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -440,6 +446,6 @@ func TestABackupAfterALostDatabaseKeepsTheFormerOne(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, good, kept)
 
-	const deletions = `{"operations":[{"operation":"delete","request":{"key":"a"}},{"operation":"delete","request":{"key":"b"}}]}`
-	assert.Contains(t, backUpAfter(http.MethodPost, "/transaction", deletions), "more rows of the store store than this one (3 and 1)")
+	allButOne := `{"operations":[` + strings.Join(deletions[1:], ",") + "]}"
+	assert.Contains(t, backUpAfter(http.MethodPost, "/transaction", allButOne), "more rows of the store store than this one (30 and 1)")
 }

@@ -39,24 +39,23 @@ func TestAnEmptyExportOfTheBuiltInSchedulerWarns(t *testing.T) {
 	}
 }
 
-// The files are those of an older release, which have a lineage and no ID.
-func TestAnExportWithoutRemindersKeepsTheFormerOne(t *testing.T) {
+func TestAnExportOfAnotherSchedulerKeepsTheFormerOne(t *testing.T) {
 	streams, _, _, errOut := iostreams.Test()
 	opts := options{Factory: cmdutil.NewFactory(nil, streams)}
 	path := filepath.Join(t.TempDir(), "jobs.backup")
-	export := func(actorType string) {
+	export := func(actorType, id string) {
 		record := schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: new(schedulerv1.Job)}
 		require.NoError(t, opts.export(t.Context(), func(_ context.Context, w io.Writer) (int, error) {
 			write := json.NewEncoder(w).Encode
-			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version, Lineage: "a:1"}
+			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version, SchedulerID: id}
 			return 1, errors.Join(write(header), write(jobexport.Line{Record: &record}), write(jobexport.Line{Total: new(1)}))
 		}, path))
 	}
-	export("Cart")
-	export("Account")
+	export("Cart", "a")
+	export("Account", "a")
 	require.NoFileExists(t, path+".previous")
 	for range 2 {
-		export("dapr.internal.default.shop.workflow")
+		export("dapr.internal.default.shop.workflow", "b")
 		kept, err := os.ReadFile(path + ".previous")
 		require.NoError(t, err)
 		require.Contains(t, string(kept), "Account")

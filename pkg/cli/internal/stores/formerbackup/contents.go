@@ -19,9 +19,12 @@ import (
 // Scheduler is the key of the scheduler's ID in Contents.IDs.
 const Scheduler = "scheduler (or one from before a restore)"
 
+// leastLoss is how many entries must be gone from the same source. A small app's jobs often drop from three to one.
+const leastLoss = 20
+
 // Contents describes a backup. The keys of the maps appear in messages.
 type Contents struct {
-	// IDs identify the sources, such as "table of the store orders". An empty ID is unknown, and is not compared.
+	// IDs identify the sources, such as "table of the store orders". An empty ID is unknown.
 	IDs map[string]string
 	// Counts has the sizes, such as that of "jobs".
 	Counts map[string]int
@@ -78,14 +81,22 @@ func (c *Contents) AddExport(r io.Reader) {
 
 // whyKeep returns a predicate of the backup if next must not replace it, and otherwise "".
 func (c *Contents) whyKeep(next *Contents) string {
+	isEmpty := true
 	for _, what := range slices.Sorted(maps.Keys(c.Counts)) {
-		if c.Counts[what] > 2*next.Counts[what] {
-			return fmt.Sprintf("has more %s than this one (%d and %d)", what, c.Counts[what], next.Counts[what])
+		had, has := c.Counts[what], next.Counts[what]
+		if had > 2*has && had-has >= leastLoss {
+			return fmt.Sprintf("has more %s than this one (%d and %d)", what, had, has)
 		}
+		isEmpty = isEmpty && had == 0
 	}
 	for _, source := range slices.Sorted(maps.Keys(c.IDs)) {
-		if id, nextID := c.IDs[source], next.IDs[source]; id != "" && nextID != "" && id != nextID {
+		id, nextID := c.IDs[source], next.IDs[source]
+		switch {
+		case nextID == "" || id == nextID:
+		case id != "":
 			return "is from another " + source
+		case !isEmpty:
+			return "has no ID, and may be from another " + source
 		}
 	}
 	return ""

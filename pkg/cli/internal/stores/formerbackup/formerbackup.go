@@ -17,7 +17,7 @@ import (
 
 const suffix = ".previous"
 
-// Keep copies the backup at path if it is from another source than next, or has more than twice as much of anything. read
+// Keep copies the backup at path if it may be from another source than next, or has far more of anything. read
 // adds that backup to empty Contents. Call Keep when the next backup is complete, and before it replaces the file.
 func Keep(path string, next *Contents, read func(*os.File, *Contents) error, warn func(format string, args ...any)) error {
 	info, err := os.Stat(path)

@@ -20,13 +20,13 @@ import (
 
 var now = time.Date(2027, 1, 2, 3, 0, 0, 0, time.UTC)
 
-// backup has the ID of a scheduler, and a job for each letter of jobs: a future job (j), a job that was due (d), an overdue
+// backup has the ID of a scheduler, and ten jobs for each letter of jobs: a future job (j), a job that was due (d), an overdue
 // job that repeats (s), a reminder (r), a delayed event (e), or the timer of a workflow (w).
 type backup struct{ id, jobs string }
 
 func (b backup) addTo(c *formerbackup.Contents) *formerbackup.Contents {
 	c.IDs[formerbackup.Scheduler] = b.id
-	for _, kind := range b.jobs {
+	for _, kind := range strings.Repeat(b.jobs, 10) {
 		r := &schedulerapi.Record{Job: new(schedulerv1.Job), Next: now.Add(time.Hour)}
 		r.Key.ActorType = map[rune]string{'r': "Cart", 'e': "dapr.internal.default.shop.delayed", 'w': "dapr.internal.default.shop.workflow"}[kind]
 		if kind == 'd' || kind == 's' {
@@ -46,17 +46,19 @@ func TestWhichBackupIsKept(t *testing.T) {
 		kept         bool
 	}{
 		"nothing has changed":          {backup{"a", "jre"}, backup{"a", "jre"}, false},
-		"half are left":                {backup{"a", "jjrr"}, backup{"a", "jr"}, false},
+		"half are left":                {backup{"a", "jjjjrrrr"}, backup{"a", "jjrr"}, false},
 		"fewer jobs are left":          {backup{"a", "jjjr"}, backup{"a", "jrrr"}, true},
-		"the only reminder is gone":    {backup{"a", "jr"}, backup{"a", "jj"}, true},
-		"the delayed events are gone":  {backup{"a", "e"}, backup{"a", ""}, true},
-		"a repeating job is gone":      {backup{"a", "s"}, backup{"a", ""}, true},
+		"a small app has none left":    {backup{"a", "jr"}, backup{"a", ""}, false},
+		"the reminders are gone":       {backup{"a", "jrr"}, backup{"a", "jjj"}, true},
+		"the delayed events are gone":  {backup{"a", "ee"}, backup{"a", ""}, true},
+		"repeating jobs are gone":      {backup{"a", "ss"}, backup{"a", ""}, true},
 		"all jobs have fired":          {backup{"a", "ddd"}, backup{"a", ""}, false},
 		"only timers are gone":         {backup{"a", "www"}, backup{"a", ""}, false},
 		"the scheduler is another one": {backup{"a", "j"}, backup{"b", "jj"}, true},
-		"the file is older":            {backup{"", "j"}, backup{"a", "j"}, false},
+		"the file is older":            {backup{"", "j"}, backup{"a", "j"}, true},
+		"the file is older, and empty": {backup{"", ""}, backup{"a", "j"}, false},
 		"the scheduler is older":       {backup{"a", "j"}, backup{"", "j"}, false},
-		"both are older, after a loss": {backup{"", "j"}, backup{"", ""}, true},
+		"both are older, after a loss": {backup{"", "jj"}, backup{"", ""}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "backup")
