@@ -38,8 +38,12 @@ func (l *link) travel(ctx context.Context) error {
 	if l.isCut.Load() {
 		return errors.New("the store is unreachable")
 	}
+	delay := time.Duration(l.delay.Load())
+	if delay == 0 { // in a bubble, concurrent selects on expired timers crash the race detector: https://go.dev/issue/78156
+		return ctx.Err()
+	}
 	select {
-	case <-time.After(time.Duration(l.delay.Load())):
+	case <-time.After(delay):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
