@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -65,14 +66,14 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 	for name, command := range apps {
 		t.Run(name, func(t *testing.T) {
 			m, store := rig.NewMachine(t), rig.ActorStore("redis", "redisHost", servers.Redis(t))
-			down := filepath.Join(t.TempDir(), "down")
+			down, payouts := filepath.Join(t.TempDir(), "down"), filepath.Join(t.TempDir(), "payouts")
 			ids := []string{"survived", "restarted", "failing"}
-			first := newTillReplica(m, store, command, "DOWN="+down)
+			first := newTillReplica(m, store, command, "DOWN="+down, "PAYOUTS="+payouts)
 			for _, id := range ids {
 				first.book(id).Is(t, http.StatusOK, "1")
 			}
 			first.Kill()
-			second := newTillReplica(m, store, command, "DOWN="+down)
+			second := newTillReplica(m, store, command, "DOWN="+down, "PAYOUTS="+payouts)
 			for _, id := range ids {
 				second.book(id).Is(t, http.StatusOK, "2")
 			}
@@ -93,6 +94,11 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 			}
 			first.book("failing").Is(t, http.StatusOK, "3")
 			require.True(t, first.app.Running())
+			if name == "javascript" {
+				paid, err := os.ReadFile(payouts)
+				require.NoError(t, err)
+				require.Equal(t, "survived:1 restarted:1 failing:1 survived:2 restarted:2 failing:2", strings.Join(strings.Fields(string(paid)), " "))
+			}
 		})
 	}
 }

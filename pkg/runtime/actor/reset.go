@@ -16,6 +16,8 @@ import (
 // first gets a call of a harmless method, for which that SDK activates the actor. Other apps just reject the call.
 
 const (
+	// unknownMethod is a method that no actor has, so no hooks run around it.
+	unknownMethod = "daprReset"
 	// probeMethod is a method that each actor of the JavaScript SDK inherits. It returns the actor's type.
 	probeMethod = "getActorType"
 	// unregisteredType is an actor type that no app has.
@@ -46,7 +48,12 @@ func (h httpCallbacks) reset(ctx context.Context, actor Ref) error {
 func (h httpCallbacks) probe(ctx context.Context, actor Ref) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	resp, err := h.callProbeMethod(ctx, actor)
+	var err error
+	host.Activating(ctx, func() { _, err = h.callMethod(ctx, actor, unknownMethod) })
+	if !host.Confirms(err) {
+		return err
+	}
+	resp, err := h.callMethod(ctx, actor, probeMethod)
 	if err == nil && string(resp.Data) == actor.Type {
 		h.probes.noteJavaScript()
 	}
@@ -58,7 +65,7 @@ func (h httpCallbacks) probe(ctx context.Context, actor Ref) error {
 	}
 	// Most apps respond so to an unknown method, but the JavaScript SDK only if a hook has thrown. It is recognized by its
 	// response to an unknown type, which runs none of the app's code.
-	_, unknown := h.callProbeMethod(ctx, Ref{Type: unregisteredType, ID: actor.ID})
+	_, unknown := h.callMethod(ctx, Ref{Type: unregisteredType, ID: actor.ID}, probeMethod)
 	if !host.Confirms(unknown) {
 		return unknown
 	}
@@ -68,12 +75,12 @@ func (h httpCallbacks) probe(ctx context.Context, actor Ref) error {
 	return nil
 }
 
-func (h httpCallbacks) callProbeMethod(ctx context.Context, actor Ref) (*app.Response, error) {
-	resp, err := h.app.InvokeAnyway(ctx, &app.Request{Verb: http.MethodPut, Path: "/actors/" + actor.String() + "/method/" + probeMethod, Header: http.Header{}})
+func (h httpCallbacks) callMethod(ctx context.Context, actor Ref, method string) (*app.Response, error) {
+	resp, err := h.app.InvokeAnyway(ctx, &app.Request{Verb: http.MethodPut, Path: "/actors/" + actor.String() + "/method/" + method, Header: http.Header{}})
 	if err != nil {
 		return nil, err
 	}
-	return resp, h.read(resp, probeMethod)
+	return resp, h.read(resp, method)
 }
 
 // probeHistory keeps failing probes from locking an app out of its actors. For example, an app without an SDK may never respond

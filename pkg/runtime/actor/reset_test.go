@@ -34,7 +34,7 @@ func (a *probedApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	response := a.other
-	if strings.HasPrefix(r.URL.Path, "/actors/Cart/ada/method/getActorType") {
+	if strings.HasPrefix(r.URL.Path, "/actors/Cart/ada/method/") {
 		response = a.cart
 	}
 	if response.status == 0 {
@@ -60,14 +60,14 @@ func (a *probedApp) reset(t *testing.T, history *probeHistory) error {
 var thrownError = reply{http.StatusInternalServerError, "{}"}
 
 func TestAResetDeactivatesUnlessTheAppCouldCrash(t *testing.T) {
-	unknownMethod := reply{http.StatusInternalServerError, `{"error":"unknown method"}`}
+	noMethod := reply{http.StatusInternalServerError, `{"error":"unknown method"}`}
 	for name, c := range map[string]struct {
 		cart, other   reply
 		deactivations int32
 	}{
 		"the JavaScript SDK":                        {reply{http.StatusOK, "Cart"}, thrownError, 1},
 		"the JavaScript SDK, whose hook has thrown": {thrownError, thrownError, 0},
-		"another SDK":                               {unknownMethod, unknownMethod, 1},
+		"another SDK":                               {noMethod, noMethod, 1},
 		"Express without an SDK":                    {thrownError, reply{http.StatusNotFound, ""}, 1},
 		"an app without the route":                  {reply{http.StatusNotFound, ""}, reply{}, 1},
 		"a proxy without its app":                   {reply{http.StatusBadGateway, ""}, reply{}, 0},

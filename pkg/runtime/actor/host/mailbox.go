@@ -41,12 +41,14 @@ type mailbox struct {
 	// remembered says that the app may have an instance in memory that the next turn must not use: the actor is not
 	// active, or an aborted turn may still be changing that instance.
 	remembered bool
-	// resetting is set while the app is made to forget a stale instance.
-	resetting bool
 	// outrunsCancel says that a cancelled method has gone on beside a later turn, and lost its save. The actor's next
 	// aborted turns are therefore awaited. Otherwise each repetition of a slow call would make the one before it fail.
 	outrunsCancel bool
 	state         *fenced.State // nil until the activation is checked, or uses it
+	// reset is set while the app is made to forget a stale instance.
+	reset *reset
+	// discarded is set from the first discarded write until the app has forgotten that instance.
+	discarded *discardedWrites
 
 	// An idle mailbox is in the idleList of its type.
 	idleSince  time.Time
@@ -98,7 +100,7 @@ func (h *Host) reenters(c *Call) bool {
 // first one has activated the actor, nor after they were cut off: nothing would end it then.
 func (m *mailbox) admits(id string) bool {
 	return id != "" && m.of.settings.Reentrant && len(m.running) > 0 && m.running[0].reentrancy == id &&
-		m.active && !m.resetting && (m.ending == nil || !m.ending.drained)
+		m.active && m.reset == nil && (m.ending == nil || !m.ending.drained)
 }
 
 // enter puts a turn into the mailbox of its actor, and waits until it may begin. If it returns nil, the caller must

@@ -16,7 +16,7 @@ const releaseWait = 250 * time.Millisecond
 // key of an actor that leaves is released before the handover, and that of any other in the background.
 func (h *Host) endState(m *mailbox, isConfirmed bool) {
 	s := m.state
-	m.state = nil
+	m.state, m.discarded = nil, nil
 	leaves := m.ending.why == Moved || m.ending.why == Stopped
 	switch {
 	case s == nil:

@@ -59,7 +59,7 @@ func (h *Host) resetIfStale(ctx context.Context, t *turn) error {
 	if ctx.Err() != nil { // the actor must leave
 		return ErrMoved
 	}
-	if err := h.reset(t); err != nil {
+	if err := h.reset(t, s); err != nil {
 		return err
 	}
 	s.Reset()
@@ -82,26 +82,37 @@ func (h *Host) check(turn context.Context, s *fenced.State) {
 
 // reset makes the app forget the actor of a turn. Like a deactivation, it goes on if the actor moves, because the hooks that it
 // has begun still use the sidecar.
-func (h *Host) reset(t *turn) error {
-	m := t.in
+func (h *Host) reset(t *turn, s *fenced.State) error {
+	m, r := t.in, &reset{state: s}
 	h.mu.Lock()
-	m.resetting = true
+	m.reset = r
 	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(h.background, deactivateTimeout)
 	defer cancel()
-	err := t.handler.Deactivate(ctx, m.actor(), Stale)
+	result := t.handler.Deactivate(context.WithValue(ctx, resetKey{}, r), m.actor(), Stale)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	m.resetting = false
-	switch {
-	case errors.Is(err, ErrActivation):
+	m.reset, m.discarded = nil, nil
+	if err := resetFailure(m.actor(), result); err != nil {
+		if r.isNew && !m.active { // its claim has taken the replica off the list, but the app may keep the instance
+			s.Abandon()
+		}
 		return err
-	case !Confirms(err):
-		return fmt.Errorf("%w: the app may have a stale instance of %s, and has not confirmed its deactivation: %w", ErrNotRun, m.actor(), err)
 	}
 	m.known, m.remembered = false, false
 	if m.active {
 		m.instance = m.instance.successor(t.number)
+	}
+	return nil
+}
+
+// resetFailure returns nil if the result of a reset shows that the app has no instance of the actor.
+func resetFailure(a Actor, result error) error {
+	switch {
+	case errors.Is(result, ErrActivation):
+		return result
+	case !Confirms(result):
+		return fmt.Errorf("%w: the app may have a stale instance of %s, and has not confirmed its deactivation: %w", ErrNotRun, a, result)
 	}
 	return nil
 }
@@ -114,21 +125,4 @@ func (h *Host) recordReset(a Actor) {
 	if s := h.stateOf(a); s != nil {
 		_ = s.Claim(ctx) // the first use of the state repeats it
 	}
-}
-
-// discards reports whether a write comes from the hooks of a stale instance. It must not be stored. It must not fail either,
-// because the JavaScript SDK crashes if a deactivation fails. name is the turn that the write names, or "".
-func (h *Host) discards(a Actor, name string) bool {
-	if name != "" {
-		return false
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	m := h.find(a)
-	if m == nil {
-		return false
-	}
-	isStale := m.state != nil && m.state.Freshness() == fenced.Stale
-	isLeaving := isStale && !m.instance.toldToDeactivate.IsZero()
-	return m.resetting || isLeaving
 }

@@ -290,11 +290,6 @@ func TestAStoreThatHangsDelaysAnActivationByASecond(t *testing.T) {
 		a.link.delay.Store(0)
 		return a
 	}
-	stored := func(a *replica) string {
-		item, err := a.cluster.states.GetActorKey(a.t.Context(), "cart", "1", "n")
-		require.NoError(a.t, err)
-		return string(item.Data)
-	}
 	for name, afterwards := range map[string]func(*testing.T, *replica){
 		"a later turn repeats the check": func(t *testing.T, a *replica) {
 			t.Helper()
@@ -320,7 +315,7 @@ func TestAStoreThatHangsDelaysAnActivationByASecond(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := hanging(t)
 				afterwards(t, a)
-				require.Equal(t, "2", stored(a))
+				require.Equal(t, "2", a.stored("n"))
 				require.Equal(t, 3, a.must("1", "add"))
 			})
 		})

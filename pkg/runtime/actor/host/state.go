@@ -15,11 +15,18 @@ func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, e
 	if err := CheckActor(a); err != nil {
 		return state.Item{}, err
 	}
-	s := h.stateOf(a)
+	name := turnIn(ctx, a)
+	if value, wasDiscarded := h.noteRead(a, name, key); wasDiscarded {
+		return state.Item{Key: key, Data: value}, nil
+	}
+	s := h.stateOfNewInstance(a, name)
+	if s == nil {
+		s = h.stateOf(a)
+	}
 	if s == nil {
 		return h.o.State.Get(ctx, a.Type, a.ID, key)
 	}
-	h.noteNaming(a, turnIn(ctx, a), false)
+	h.noteNaming(a, name, false)
 	item, err := s.Get(ctx, key)
 	return item, h.checkLoss(a, s, err)
 }
@@ -32,8 +39,11 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 		return err
 	}
 	name := turnIn(ctx, a)
-	if h.discards(a, name) {
+	if h.discard(a, name, operations) {
 		return nil
+	}
+	if s := h.stateOfNewInstance(a, name); s != nil {
+		return h.checkLoss(a, s, s.Transact(ctx, operations))
 	}
 	s := h.stateOf(a)
 	if s == nil {
@@ -51,7 +61,7 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
 		return err
 	}
-	if errors.Is(err, fenced.ErrLost) && h.discards(a, name) { // only its claim has shown that the instance is stale
+	if errors.Is(err, fenced.ErrLost) && h.discard(a, name, operations) { // only its claim has shown that the instance is stale
 		return nil
 	}
 	return h.checkLoss(a, s, err)
@@ -84,7 +94,8 @@ func (h *Host) mayClaim(m *mailbox, s *fenced.State) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if m.state != s || m.ending != nil && m.ending.mayHaveSuccessor() {
+	isCurrent := m.state == s || m.reset != nil && m.reset.state == s
+	if !isCurrent || m.ending != nil && m.ending.mayHaveSuccessor() {
 		return fmt.Errorf("%w: %s has moved", fenced.ErrLost, m.actor())
 	}
 	return nil

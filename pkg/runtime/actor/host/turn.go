@@ -187,7 +187,7 @@ func (h *Host) replaceInstance(ctx context.Context, t *turn) error {
 		if !forgotten {
 			return fmt.Errorf("%w: the app has not responded to the deactivation of the last instance of %s, which may still run an aborted method", ErrNotRun, m.actor())
 		}
-		m.known, m.remembered = false, false
+		m.known, m.remembered, m.discarded = false, false, nil
 	}
 	m.instance = m.instance.successor(t.number)
 	return nil
