@@ -86,12 +86,13 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 			first.app.Kill()
 			first.startApp()
 			first.startSidecar()
-			first.book("restarted").Is(t, http.StatusOK, "3")
 			if name == "javascript" { // the others accept the deactivation of an actor that they do not have
+				// No reset has succeeded on this sidecar, so it must recognize the SDK by other means.
 				require.NoError(t, os.WriteFile(down, nil, 0o600))
 				first.book("failing").IsError(t, http.StatusInternalServerError, "ERR_ACTOR_INVOKE_METHOD", "failed to activate")
 				require.NoError(t, os.Remove(down))
 			}
+			first.book("restarted").Is(t, http.StatusOK, "3")
 			first.book("failing").Is(t, http.StatusOK, "3")
 			require.True(t, first.app.Running())
 			if name == "javascript" {

@@ -112,7 +112,8 @@ type Block struct {
 	turns atomic.Int64
 	// cancelsMethods is set if the server that has declared the types tells a method when its request is closed.
 	cancelsMethods atomic.Bool
-	probes         probeHistory
+	// knownJavaScript says that a reset has recognized the JavaScript SDK.
+	knownJavaScript atomic.Bool
 
 	// declared has the types that the app has declared most recently, also while they are not hosted.
 	declared atomic.Pointer[map[string]*declaration]

@@ -174,7 +174,7 @@ func (b *Block) declarationsOf(types map[string]settings) (all []*declaration) {
 	for name, s := range types {
 		d := (*b.declared.Load())[name]
 		if d == nil || b.outdated || d.types[name] != s {
-			d = &declaration{map[string]settings{name: s}, httpCallbacks{b.o.App, b.o.MaxBodySize, b.host, &b.cancelsMethods, &b.probes}}
+			d = &declaration{map[string]settings{name: s}, httpCallbacks{b.o.App, b.o.MaxBodySize, b.host, &b.cancelsMethods, &b.knownJavaScript}}
 		}
 		all = append(all, d)
 	}

@@ -107,7 +107,8 @@ type httpCallbacks struct {
 	host    *host.Host
 	// cancelsMethods says that the app's server tells a method when its request is closed.
 	cancelsMethods *atomic.Bool
-	probes         *probeHistory
+	// knownJavaScript says that a reset has recognized the JavaScript SDK.
+	knownJavaScript *atomic.Bool
 }
 
 // serverCancelsMethods reports whether the header of a response is from ASP.NET Core's server, whose cancellation the

@@ -1,14 +1,16 @@
 package actor
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,87 +18,126 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// reply is an app's response to a probe. The status 0 breaks the connection.
+// reply is an app's response to a request of a reset. The status 0 breaks the connection.
 type reply struct {
 	status int
 	body   string
 }
 
-// probedApp responds to the probes of a cart and of any other type, and counts its deactivations.
-type probedApp struct {
-	cart, other   reply
-	deactivations atomic.Int32
+// resetApp responds to the requests of a reset, and counts its deactivations.
+type resetApp struct {
+	// cart is for the methods of a cart, other for those of any other type, and config for /dapr/config.
+	cart, other, config reply
+	// isActive makes a cart have the method getActorType.
+	isActive bool
+	// parsed has the content types for which the app has a body parser.
+	parsed []string
+	// outage is how many of the first requests get 502.
+	outage int32
+
+	requests, deactivations atomic.Int32
+	knownJavaScript         atomic.Bool
 }
 
-func (a *probedApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodDelete {
+func (a *resetApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	response := a.other
+	switch {
+	case a.requests.Add(1) <= a.outage:
+		response = reply{http.StatusBadGateway, ""}
+	case r.Method == http.MethodDelete:
 		a.deactivations.Add(1)
 		return
-	}
-	response := a.other
-	if strings.HasPrefix(r.URL.Path, "/actors/Cart/ada/method/") {
+	case r.URL.Path == configPath:
+		response = a.config
+	case r.Header.Get("Content-Encoding") != "" && slices.Contains(a.parsed, r.Header.Get("Content-Type")):
+		response = reply{http.StatusUnsupportedMediaType, "unsupported content encoding"}
+	case a.isActive && path.Base(r.URL.Path) == "getActorType":
+		response = reply{http.StatusOK, "Cart"}
+	case strings.HasPrefix(r.URL.Path, "/actors/Cart/ada/method/"):
 		response = a.cart
 	}
 	if response.status == 0 {
 		panic(http.ErrAbortHandler)
 	}
-	w.Header().Set("X-Powered-By", "Express")
-	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(response.status)
 	_, _ = io.WriteString(w, response.body)
 }
 
-// reset resets the cart of an app whose probes have this history.
-func (a *probedApp) reset(t *testing.T, history *probeHistory) error {
+func (a *resetApp) reset(t *testing.T) error {
 	t.Helper()
 	server := httptest.NewServer(a)
 	defer server.Close()
 	channel, err := app.New(app.Options{Port: server.Listener.Addr().(*net.TCPAddr).Port})
 	require.NoError(t, err)
 	defer channel.Close()
-	return httpCallbacks{app: channel, maxBody: 1024, probes: history}.reset(t.Context(), Ref{Type: "Cart", ID: "ada"})
+	return httpCallbacks{app: channel, maxBody: 1024, knownJavaScript: &a.knownJavaScript}.reset(t.Context(), Ref{Type: "Cart", ID: "ada"})
 }
 
-var thrownError = reply{http.StatusInternalServerError, "{}"}
+var (
+	thrownError = reply{http.StatusInternalServerError, "{}"}
+	cartConfig  = reply{http.StatusOK, `{"entities":["Cart"]}`}
+)
 
-func TestAResetDeactivatesUnlessTheAppCouldCrash(t *testing.T) {
-	noMethod := reply{http.StatusInternalServerError, `{"error":"unknown method"}`}
-	for name, c := range map[string]struct {
-		cart, other   reply
-		deactivations int32
-	}{
-		"the JavaScript SDK":                        {reply{http.StatusOK, "Cart"}, thrownError, 1},
-		"the JavaScript SDK, whose hook has thrown": {thrownError, thrownError, 0},
-		"another SDK":                               {noMethod, noMethod, 1},
-		"Express without an SDK":                    {thrownError, reply{http.StatusNotFound, ""}, 1},
-		"an app without the route":                  {reply{http.StatusNotFound, ""}, reply{}, 1},
-		"a proxy without its app":                   {reply{http.StatusBadGateway, ""}, reply{}, 0},
-		"a broken connection":                       {reply{}, reply{}, 0},
-		"a connection that breaks later":            {thrownError, reply{}, 0},
+// javaScriptSDK returns an app with that SDK, whose carts respond so.
+func javaScriptSDK(cart reply) *resetApp {
+	parsed := []string{"text/plain", "application/octet-stream", "application/json", "application/cloudevents+json"}
+	return &resetApp{cart: cart, other: thrownError, config: cartConfig, parsed: parsed}
+}
+
+func TestAResetLocksNoAppOut(t *testing.T) {
+	unknown, notFound := reply{http.StatusInternalServerError, `{"error":"unknown method"}`}, reply{http.StatusNotFound, ""}
+	unavailable, accepted := reply{http.StatusServiceUnavailable, ""}, reply{http.StatusOK, ""}
+	active, parsingAll := javaScriptSDK(thrownError), javaScriptSDK(thrownError)
+	active.isActive = true
+	parsingAll.parsed = append(parsingAll.parsed, unknownContentType)
+	for name, a := range map[string]*resetApp{
+		"the JavaScript SDK":                active,
+		"another SDK":                       {cart: unknown, other: unknown},
+		"an app without the route":          {cart: notFound},
+		"an app that accepts all calls":     {cart: accepted, other: accepted},
+		"Express with a route for carts":    {cart: thrownError, other: notFound},
+		"Express that sends all errors":     {cart: thrownError, other: thrownError, parsed: []string{"application/json", "application/octet-stream"}},
+		"Express that parses all bodies":    parsingAll,
+		"an app that breaks unknown calls":  {config: cartConfig},
+		"an app that rejects them with 503": {cart: unavailable, other: unavailable, config: cartConfig},
 	} {
-		a := &probedApp{cart: c.cart, other: c.other}
-		err := a.reset(t, new(probeHistory))
-		require.Equal(t, c.deactivations, a.deactivations.Load(), name)
-		require.Equal(t, c.deactivations == 0, err != nil, name)
+		require.NoError(t, a.reset(t), name)
+		require.EqualValues(t, 1, a.deactivations.Load(), name)
 	}
 }
 
-func TestFailingProbesLockNoAppOut(t *testing.T) {
-	for _, response := range []reply{thrownError, {}, {http.StatusServiceUnavailable, ""}} {
-		a, history := &probedApp{cart: response, other: response}, new(probeHistory)
-		require.Error(t, a.reset(t, history))
-		history.failingSince = history.failingSince.Add(-probePatience)
-		for range 2 {
-			require.NoError(t, a.reset(t, history))
+func TestTheJavaScriptSDKNeverGetsTheDeactivationOfAFailedActor(t *testing.T) {
+	for name, failure := range map[string]reply{
+		"an Error":                 thrownError,
+		"an Error with properties": {http.StatusInternalServerError, `{"code":"ECONNREFUSED"}`},
+		"a thrown string":          {http.StatusOK, "the database is down"},
+		"no response":              {},
+	} {
+		for outage := range int32(5) { // a proxy comes back at any point of the reset
+			a := javaScriptSDK(failure)
+			a.outage = outage
+			var err error
+			for range 4 {
+				err = a.reset(t)
+				require.Error(t, err, name)
+			}
+			require.Equal(t, failure.status != 0, errors.Is(err, host.ErrActivation), name)
+			require.Zero(t, a.deactivations.Load(), name)
 		}
-		require.EqualValues(t, 2, a.deactivations.Load())
 	}
 }
 
-func TestAKnownJavaScriptAppNeverGetsTheDeactivationOfAFailedActor(t *testing.T) {
-	history := &probeHistory{failingSince: time.Now().Add(-time.Hour)}
-	require.NoError(t, (&probedApp{cart: reply{http.StatusOK, "Cart"}}).reset(t, history))
-	failing := &probedApp{cart: thrownError, other: thrownError}
-	require.ErrorIs(t, failing.reset(t, history), host.ErrActivation)
-	require.Zero(t, failing.deactivations.Load())
+func TestAnAppThatCannotBeAskedGetsNoDeactivation(t *testing.T) {
+	limited, away := reply{http.StatusTooManyRequests, ""}, reply{http.StatusBadGateway, ""}
+	known := &resetApp{config: cartConfig}
+	known.knownJavaScript.Store(true)
+	for name, a := range map[string]*resetApp{
+		"a proxy without its app":           {cart: away, other: away, config: away},
+		"broken connections":                {},
+		"a rate limit":                      {cart: limited, other: limited, config: cartConfig},
+		"an SDK that has been reset before": known,
+	} {
+		require.False(t, host.Confirms(a.reset(t)), name)
+		require.Zero(t, a.deactivations.Load(), name)
+	}
 }
