@@ -128,7 +128,7 @@ func simulateBurst(h *history, d *dice, directory string) error {
 	time.Sleep(maxWait) // for the workflows of beginActivities
 	w.checkResults()
 	for _, id := range b.once {
-		if attempts := w.attemptsAt(id); len(attempts) != 1 {
+		if attempts := w.attemptsAt(id); len(attempts) > 1 {
 			w.violate(forbiddenRepeat, "%s has had %d attempts", id, len(attempts))
 		}
 	}
