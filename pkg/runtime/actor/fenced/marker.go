@@ -15,13 +15,8 @@ import (
 // replica's marker, tells a new sidecar whether that is so. A sidecar writes it with its first claim, and deletes it when it
 // stops with all keys released. A new pod therefore finds none, and a sidecar that follows a killed one finds it.
 
-const (
-	// markerID is the ID of the reserved actor that has the markers, and markerPrefix begins their keys.
-	markerID, markerPrefix = "store", "replica-v1-"
-	// initialChecks is how many activations are checked without a marker, because older sidecars write none. If a killed one
-	// has left stale instances behind, the actors that return first almost certainly include one.
-	initialChecks = 100
-)
+// markerID is the ID of the reserved actor that has the markers, and markerPrefix begins their keys.
+const markerID, markerPrefix = "store", "replica-v1-"
 
 // marker is what a Store knows about the owner keys that name its replica.
 type marker struct {
@@ -29,7 +24,6 @@ type marker struct {
 	suspect atomic.Bool
 	// outstanding counts the activations that may have written an owner key, and have not released it.
 	outstanding atomic.Int64
-	checks      atomic.Int64
 
 	// mu is held during a request for the marker. Nobody waits for it.
 	mu            sync.Mutex
@@ -44,20 +38,18 @@ func (s *Store) SkipMarker() {
 	m := &s.marker
 	m.isRead.Store(true)
 	m.isSet.Store(true)
-	m.checks.Store(initialChecks)
 }
 
 // NeedsCheck reports whether a new activation must call State.Check before its first turn. It does not block.
 func (s *Store) NeedsCheck() bool {
 	m := &s.marker
-	isInNoList := m.isRead.Load() && !m.suspect.Load() && m.checks.Load() >= initialChecks
+	isInNoList := m.isRead.Load() && !m.suspect.Load()
 	return !isInNoList && s.hasIdentity()
 }
 
-// noteCheck counts a successful check, and reads the marker if that has not been done.
+// noteCheck follows a successful check, and reads the marker if that has not been done.
 func (s *Store) noteCheck(ctx context.Context) {
 	m := &s.marker
-	m.checks.Add(1)
 	if !m.isRead.Load() && m.mu.TryLock() {
 		defer m.mu.Unlock()
 		s.readMarker(ctx)

@@ -1,7 +1,6 @@
 package fenced_test
 
 import (
-	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,14 +9,12 @@ import (
 	block "github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// warm returns the Store of a sidecar at the address "pod", after the activations that it checks in any case.
+// warm returns the Store of a sidecar at the address "pod", after the first activation, which it checks in any case.
 func warm(t *testing.T, b *block.Block) *fenced.Store {
 	t.Helper()
 	s := fenced.NewAt(b, "pod")
-	for i := range 100 {
-		require.True(t, s.NeedsCheck())
-		require.NoError(t, s.Activate("other", strconv.Itoa(i), placed).Check(t.Context()))
-	}
+	require.True(t, s.NeedsCheck())
+	require.NoError(t, s.Activate("other", "1", placed).Check(t.Context()))
 	return s
 }
 
@@ -83,7 +80,7 @@ func TestOwnerKeysOfSidecarsThatWriteNoMarker(t *testing.T) {
 		require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "1", []block.Operation{upsert(fenced.OwnerKey, row)}))
 		return b
 	}
-	t.Run("one of the first activations finds the listing", func(t *testing.T) {
+	t.Run("the first activation finds the listing", func(t *testing.T) {
 		b := listed(t)
 		store := fenced.NewAt(b, "pod")
 		s := store.Activate("cart", "1", placed)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -17,6 +18,8 @@ import (
 const (
 	// checkTimeout limits how long a turn waits for the store to say whether the app's instance is stale.
 	checkTimeout = time.Second
+	// checkReadTimeout limits the read itself, for which the actor's own use of its state waits.
+	checkReadTimeout = 5 * time.Second
 	// storePause is how long the Host does without optional waits for the store, after one of them has failed.
 	storePause = 3 * time.Second
 )
@@ -67,12 +70,27 @@ func (h *Host) resetIfStale(ctx context.Context, t *turn) error {
 	return nil
 }
 
-// check finds the freshness of an activation, unless the store fails or the turn ends.
+// check waits for the freshness of an activation, unless the store is slow or the turn ends. The read then goes on, because
+// canceling it would waste the work of a store that is already busy.
 func (h *Host) check(turn context.Context, s *fenced.State) {
-	ctx, cancel := context.WithTimeout(h.background, checkTimeout) // with the turn's context, a busy store would refuse the read
-	defer cancel()
-	defer context.AfterFunc(turn, cancel)()
-	if err := s.Check(ctx); err != nil && turn.Err() == nil {
+	result := make(chan error, 1)
+	h.working.Go(func() {
+		ctx, cancel := context.WithTimeout(h.background, checkReadTimeout)
+		defer cancel()
+		// The read counts as a request that cannot be refused. Otherwise a window would take its wait for a slow handler, and grow.
+		request := h.o.Rules.Admission().NewRequest(ctx)
+		defer request.Close()
+		admission.Begin(request)
+		result <- s.Check(request)
+	})
+	var err error
+	select {
+	case err = <-result:
+	case <-turn.Done():
+	case <-time.After(checkTimeout):
+		err = context.DeadlineExceeded
+	}
+	if err != nil {
 		h.o.Log.Debug("a turn begins before the store has said whether its actor needs a reset", "error", err)
 		h.mu.Lock()
 		defer h.mu.Unlock()

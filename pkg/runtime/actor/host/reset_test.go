@@ -288,12 +288,12 @@ func TestAStoreThatHangsDelaysAnActivationByASecond(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 		require.Zero(t, a.resets())
 		a.link.delay.Store(0)
+		time.Sleep(5 * time.Second) // until the read that hangs has timed out
 		return a
 	}
 	for name, afterwards := range map[string]func(*testing.T, *replica){
 		"a later turn repeats the check": func(t *testing.T, a *replica) {
 			t.Helper()
-			time.Sleep(4 * time.Second)
 			require.Equal(t, 2, a.must("1", "get"))
 		},
 		"the first write fails, although its key was read again": func(t *testing.T, a *replica) {
