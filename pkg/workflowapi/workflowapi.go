@@ -316,7 +316,8 @@ type Retried struct {
 	// Refused is a reason such as RefusedCompensated, and Message explains it. Only the response to a dry run has them.
 	Refused string `json:"refused,omitempty"`
 	Message string `json:"message,omitempty"`
-	// NeedsForce says that only the parent is the reason for the refusal, so that Force would continue the instance alone.
+	// NeedsForce recommends Alone: only the parent is the reason for the refusal. A failed child gets that advice only if it
+	// has begun a compensation, and its parent is not in the middle of a fan-out.
 	NeedsForce bool `json:"needsForce,omitempty"`
 }
 
@@ -331,9 +332,11 @@ type ActionRequest struct {
 	// KeepChildren keeps Terminate and Purge from acting on the instance's children too.
 	KeepChildren bool `json:"keepChildren,omitempty"`
 	// Force makes Purge delete an instance that has not ended. It needs no worker. It also makes RerunFromFailure accept
-	// an instance that has completed further steps after the failure, such as a compensation. It makes Retry continue a child
-	// without its parent, and start the held activities of a running instance.
+	// an instance that has completed further steps after the failure, such as a compensation. It makes Retry continue a stalled
+	// child whose parent may no longer wait for it.
 	Force bool `json:"force,omitempty"`
+	// Alone is Force for Retry, but also continues a failed child, whose parent may have acted on that failure.
+	Alone bool `json:"alone,omitempty"`
 	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
 	EventID uint32 `json:"eventId,omitempty"`
 	NewID   string `json:"newInstanceID,omitempty"`

@@ -31,6 +31,8 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		"retry --filter-error bank":               {"POST /down/retry {}\n", "POST /failed/retry {}\n"},
 		"retry --all --dry-run":                   nil,
 		"retry --filter-status RUNNING":           {"POST /pausing/retry {}\n"},
+		"retry child --force":                     {`POST /child/retry {"force":true,"alone":true}` + "\n"},
+		"retry --filter-error bank --force":       {`POST /down/retry {"force":true}` + "\n", `POST /failed/retry {"force":true}` + "\n"},
 		"retry failed":                            {"POST /failed/retry {}\n"},
 		"retry bug --give-up":                     {`POST /bug/retry {"giveUp":true}` + "\n"},
 		"rerun --from-failure --all":              {"POST /failed/rerun-from-failure {}\n"},

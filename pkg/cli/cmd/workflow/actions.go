@@ -139,6 +139,8 @@ then. An activity that waits for its next attempt runs at once; with filters, th
   dapr workflow retry --filter-error "card declined" --give-up --dry-run`,
 		Args: cmdutil.ArgsAsInUse(0, -1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
+			// A selection also finds the failed payments of canceled orders, which nobody has looked at.
+			c.change.Alone = c.change.Force && len(ids) > 0
 			if c.change.GiveUp {
 				c.doing, c.done = "Giving up", withID("Gave up workflow instance %q")
 			}
@@ -147,7 +149,7 @@ then. An activity that waits for its next attempt runs at once; with filters, th
 	})
 	errorFlag(cmd, &c.change.Error)
 	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let stalled instances fail with their errors, which their parents then get")
-	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Continue a child without its parent, or start the held activities of a running instance")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Continue a child without its parent; a FAILED one only if you name its ID")
 	cmd.MarkFlagsMutuallyExclusive("give-up", "force")
 	cmdutil.CommandLineOnly(cmd.Flags(), "give-up")
 	cmdutil.CommandLineOnly(cmd.Flags(), "force")

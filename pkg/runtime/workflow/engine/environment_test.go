@@ -521,7 +521,7 @@ func (s *sidecar) RunActivity(ctx context.Context, req *protos.ActivityRequest) 
 	if req.GetName() == "install" || req.GetName() == "invoice" {
 		time.Sleep(installTime)
 	}
-	if failure != nil && (req.GetName() == "charge" || req.GetName() == "invoice") {
+	if failure != nil && slices.Contains([]string{"charge", "invoice", "repay"}, req.GetName()) {
 		return &protos.ActivityResponse{FailureDetails: failure}, nil
 	}
 	if req.GetName() == "linger" {

@@ -195,7 +195,7 @@ func (env *environment) listed(list record.DueList) (all []record.Summary) {
 }
 
 func (env *environment) force(id string) workflowapi.Retried {
-	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{Force: true})
+	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{Alone: true})
 	require.NoError(env.t, err)
 	return done
 }

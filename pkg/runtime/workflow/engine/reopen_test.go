@@ -42,7 +42,24 @@ func relatives() map[string]task.Workflow {
 			return nil, other.Await(nil)
 		}
 	}
+	besideSleep := func(name string) task.Workflow {
+		return func(c *task.WorkflowContext) (any, error) {
+			first, second := child(c, name, "1"), child(c, "sleeps", "2")
+			return nil, errors.Join(first.Await(nil), second.Await(nil))
+		}
+	}
 	return map[string]task.Workflow{
+		"sleeps": func(c *task.WorkflowContext) (any, error) { return nil, c.CreateTimer(time.Hour).Await(nil) },
+		"refunds": func(c *task.WorkflowContext) (any, error) {
+			if call(c, "charge").Await(nil) == nil {
+				return nil, nil
+			}
+			return nil, call(c, "repay").Await(nil)
+		},
+		"aboveRefunds":       func(c *task.WorkflowContext) (any, error) { return nil, child(c, "refunds", "1").Await(nil) },
+		"catchesRefund":      func(c *task.WorkflowContext) (any, error) { return child(c, "refunds", "1").Await(nil) == nil, nil },
+		"refundsInFanOut":    besideSleep("refunds"),
+		"refundsBelowFanOut": besideSleep("aboveRefunds"),
 		"order": func(c *task.WorkflowContext) (any, error) {
 			return nil, errors.Join(call(c, "reserve").Await(nil), call(c, "charge").Await(nil))
 		},
@@ -294,16 +311,20 @@ func TestARetryIgnoresRepeatedFailures(t *testing.T) {
 func TestRelativesRefuseARetry(t *testing.T) {
 	for _, c := range []struct {
 		workflow, onFailure, purged, id, want string
-		needsForce                            bool
+		// goesAlone says that Alone continues the instance, and needsForce that the refusal recommends that.
+		goesAlone, needsForce bool
 	}{
-		{"saga", "fail", "", "i1", `its parent i cannot continue with it, because it has begun the activity "refund"`, true},
-		{"aboveSaga", "fail", "", "i", `its child i1 cannot continue, because it has begun the activity "refund"`, false},
-		{"catches", "fail", "", "i1", "it has received the child's error, and has completed; --force", true},
-		{"catchesSaga", "fail", "", "i1", `it has begun the activity "refund"`, false},
-		{"catchesPair", "fail", "i12", "i1", "it has received the child's error", false},
-		{"impatient", "stall", "", "i1", "it may no longer wait for the child; --force", true},
-		{"root", "fail", "i12", "i", "its child i12 cannot continue, because it has been purged", false},
-		{"root", "fail", "i", "i11", "its parent i cannot continue with it, because it has been purged", true},
+		{"saga", "fail", "", "i1", `its parent i cannot continue with it, because it has begun the activity "refund"`, true, false},
+		{"aboveSaga", "fail", "", "i", `its child i1 cannot continue, because it has begun the activity "refund"`, false, false},
+		{"catches", "fail", "", "i1", "it has received the child's error, and has not failed with it", true, false},
+		{"catchesRefund", "fail", "", "i1", "and has not failed with it; --force", true, true},
+		{"refundsInFanOut", "fail", "", "i1", "other steps still run", true, false},
+		{"refundsBelowFanOut", "fail", "", "i11", "other steps still run", true, false},
+		{"catchesSaga", "fail", "", "i1", `it has begun the activity "refund"`, false, false},
+		{"catchesPair", "fail", "i12", "i1", "it has received the child's error", false, false},
+		{"impatient", "stall", "", "i1", "it may no longer wait for the child; --force", true, true},
+		{"root", "fail", "i12", "i", "its child i12 cannot continue, because it has been purged", false, false},
+		{"root", "fail", "i", "i11", "its parent i cannot continue with it, because it has been purged", true, false},
 	} {
 		withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
 			env.afterOutage(c.workflow, c.onFailure)
@@ -317,10 +338,13 @@ func TestRelativesRefuseARetry(t *testing.T) {
 			assert.Equal(t, c.needsForce, refusal.NeedsForce, c)
 			assert.Equal(t, c.needsForce, strings.Contains(refusal.Message, "--force"), c)
 			assert.Equal(t, operations, env.operations.Load())
-			forced, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Force: true})
+			inBulk, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Force: true, DryRun: true})
 			require.NoError(t, err)
-			require.Equal(t, c.needsForce, forced.Refused == "", c)
-			if c.needsForce {
+			assert.Equal(t, c.onFailure == "stall", inBulk.Refused == "", "Force continues no failed child: %v", c)
+			forced, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Alone: true})
+			require.NoError(t, err)
+			require.Equal(t, c.goesAlone, forced.Refused == "", c)
+			if c.goesAlone {
 				assert.Equal(t, "COMPLETED", env.status(c.id, time.Minute), c)
 				assert.Empty(t, forced.Parent)
 			}

@@ -76,9 +76,9 @@ func (e *Engine) CheckRetry(ctx context.Context, id string) (workflowapi.Retried
 	return e.requestRetry(ctx, id, reopen.Request{DryRun: true, Brief: true})
 }
 
-// Reopen is Retry with the arguments DryRun and Force. A refusal is part of its result, and no error.
+// Reopen is Retry with the arguments of a request. A refusal is part of its result, and no error.
 func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRequest) (workflowapi.Retried, error) {
-	return e.requestRetry(ctx, id, reopen.Request{DryRun: req.DryRun, Force: req.Force})
+	return e.requestRetry(ctx, id, reopen.Request{DryRun: req.DryRun, Force: req.Force || req.Alone, Alone: req.Alone})
 }
 
 func (e *Engine) requestRetry(ctx context.Context, id string, req reopen.Request) (workflowapi.Retried, error) {
@@ -92,13 +92,14 @@ func (e *Engine) requestRetry(ctx context.Context, id string, req reopen.Request
 			return workflowapi.Retried{Refused: workflowapi.RefusedStillFails, Message: status.Convert(err).Message()}, nil
 		}
 	}
-	if res.Refused == workflowapi.RefusedParent && !req.Force {
+	if res.Refused == workflowapi.RefusedParent && !req.Alone {
 		// The child's own children may refuse too, so only a dry run can promise that.
-		forced, err := retryOwner{e: e}.Call(ctx, "", id, reopen.Request{DryRun: true, Brief: req.Brief, Force: true})
-		res.NeedsForce = err == nil && forced.Refused == ""
+		forced, err := retryOwner{e: e}.Call(ctx, "", id, reopen.Request{DryRun: true, Brief: req.Brief, Force: true, Alone: true})
+		isAdvisable := forced.Failure == 0 || forced.NeedsForce
+		res.NeedsForce = err == nil && forced.Refused == "" && isAdvisable
 	}
 	if res.NeedsForce {
-		res.Message += "; --force continues the child without its parent"
+		res.Message += "; --force with the child's ID continues it without its parent"
 	}
 	if res.Refused != "" {
 		res.Message = fmt.Sprintf("the workflow instance %s cannot be retried, because %s", id, res.Message)

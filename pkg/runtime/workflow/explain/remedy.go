@@ -74,7 +74,7 @@ func (f *Facts) Remedy() string {
 	case f.CanRerun:
 		return refusal + ". Remove the cause, then continue under a new ID, which changes idempotency keys: " + Command("rerun", f.ID) + " --from-failure"
 	case f.Retry != nil && f.Retry.NeedsForce:
-		return refusal + ". If the child must go on, as for a refund, remove the cause, then: " + retry + " --force" + orGiveUp
+		return refusal + ". Only if the child must go on, as for a refund, remove the cause, then: " + retry + " --force" + orGiveUp
 	case reason != "" && progress.Ended == nil:
 		return refusal + ". Deploy code that handles the error" + orGiveUp
 	case reason == workflowapi.RefusedParent:

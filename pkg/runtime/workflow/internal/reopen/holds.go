@@ -104,9 +104,12 @@ func Awaited(in Instance) (ids []int32, _ error) {
 }
 
 // planRunning returns the plan for an instance without an uncaught error. Open has its children and its paused or held
-// activities, as far as they match. With force, no activity stays held.
-func planRunning(in Instance, force bool, matches func(Step) bool) (plan Plan) {
+// activities, or only the child that has sent the request.
+func planRunning(in Instance, req Request) (plan Plan) {
 	t := newTimeline(in)
+	if i := slices.IndexFunc(t.failed, func(c call) bool { return c.Begun.GetEventId() == req.Step }); i >= 0 && t.progress.Ended == nil {
+		plan.fansOut = len(t.open) > 0 && t.open[0].beganAt < t.failed[i].endedAt
+	}
 	// Without a worker, there is no evidence of a wait, so both functions drop their errors.
 	awaited := sync.OnceValue(func() []int32 {
 		ids, _ := Awaited(in)
@@ -123,12 +126,12 @@ func planRunning(in Instance, force bool, matches func(Step) bool) (plan Plan) {
 	for _, c := range t.open {
 		id := c.Begun.GetEventId()
 		switch {
-		case !matches(c.Step):
+		case req.From == FromChild && id != req.Step:
 		case c.isChild():
 			c.Held = t.rivalOf(c) >= 0 && (t.progress.Ended != nil || !awaitsChild(c))
 			plan.Open = append(plan.Open, c.Step)
 		case in.Attempts[id].Paused():
-			c.Held = in.Attempts[id].Postponed() && !force && !slices.Contains(awaited(), id)
+			c.Held = in.Attempts[id].Postponed() && !req.Alone && !slices.Contains(awaited(), id)
 			plan.Open = append(plan.Open, c.Step)
 		}
 	}

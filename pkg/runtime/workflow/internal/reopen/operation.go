@@ -60,11 +60,12 @@ type operation struct {
 	Request
 	owner Owner
 
-	// The first visit sets id, parent and state, and each visit sets children.
-	id       string
-	parent   *protos.ParentInstanceInfo
-	state    state
-	children []Step
+	// The first visit sets id, parent and state, and each visit sets children and compensates.
+	id          string
+	parent      *protos.ParentInstanceInfo
+	state       state
+	children    []Step
+	compensates bool
 	// checked has the dry runs of the children that exist, by the IDs of their steps. It is nil until they are over.
 	checked map[int32]Response
 	// final becomes Instance.final.
@@ -193,7 +194,8 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 		return nil, err
 	}
 	o.children = slices.DeleteFunc(slices.Concat(plan.Failed, plan.Open), Step.isActivity)
-	if err := o.checkWaitsForCaller(progress); err != nil || o.awaitsRelatives() {
+	o.compensates = plan.compensates
+	if err := o.checkWaitsForCaller(plan.fansOut); err != nil || o.awaitsRelatives() {
 		return nil, err
 	}
 	o.commit = o.commitOf(rec, progress, plan)
@@ -249,7 +251,7 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 		rec.final = o.final
 		return Decide(rec.Instance)
 	}
-	return planRunning(rec.Instance, o.Force, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil
+	return planRunning(rec.Instance, o.Request), nil
 }
 
 // commitOf returns the commit for a plan, or nil, and notes its activities.

@@ -27,6 +27,8 @@ const (
 	NotStarted = "ChildWorkflowNotStarted"
 	// notRetried is the error type of a child that has passed its dry run, but could not continue afterwards.
 	notRetried = "ChildWorkflowNotRetried"
+	// undecided is the reason with which a parent refuses its child while a fan-out runs, which may yet fail it.
+	undecided = "undecided"
 )
 
 // Sender says where a request comes from.
@@ -49,8 +51,9 @@ type Request struct {
 	DryRun bool `json:"dryRun,omitempty"`
 	// Brief makes a dry run fail with FailedPrecondition where it would need more than maxBriefReplays at one instance.
 	Brief bool `json:"brief,omitempty"`
-	// Force continues a child although its parent cannot use its result, and starts the held activities of an instance without an error.
+	// Force continues a child that has not failed, even if its parent may no longer wait for it. Alone continues any child.
 	Force bool   `json:"force,omitempty"`
+	Alone bool   `json:"alone,omitempty"`
 	From  Sender `json:"from,omitempty"`
 	// Caller is the ID of the relative that sends the request. Owner.Call sets it.
 	Caller string `json:"caller,omitempty"`
@@ -121,16 +124,15 @@ func (o *operation) isOutdated() bool {
 }
 
 // checkWaitsForCaller refuses the request of a child whose result the instance may not use.
-func (o *operation) checkWaitsForCaller(p workflowhistory.Progress) error {
+func (o *operation) checkWaitsForCaller(fansOut bool) error {
 	if o.From != FromChild {
 		return nil
 	}
 	switch i := slices.IndexFunc(o.children, func(s Step) bool { return s.Begun.GetEventId() == o.Step }); {
-	case i < 0 && !o.state.hasError && p.Ended != nil:
-		return Refuse(workflowapi.RefusedCompensated, "it has received the child's error, and has completed")
+	case i < 0 && fansOut:
+		return Refuse(undecided, "it has received the child's error, and other steps still run (if it then fails, its retry continues the child too)")
 	case i < 0 && !o.state.hasError:
-		// A fan-out may fail only when its last child has ended.
-		return Refuse(workflowapi.RefusedCompensated, "it has received the child's error, and has not failed with it (if it does later, its retry continues the child too)")
+		return Refuse(workflowapi.RefusedCompensated, "it has received the child's error, and has not failed with it")
 	case i < 0:
 		return Refuse(workflowapi.RefusedCompensated, "it has begun other steps after the child failed")
 	case o.children[i].Held:
@@ -165,11 +167,12 @@ func (o *operation) askParent(ctx context.Context) error {
 		return nil
 	case !hasFailed && (o.Force || unavailable(err) != ""):
 		return nil
-	case res.Refused == workflowapi.RefusedNothing:
+	case res.Refused == workflowapi.RefusedNothing, res.Refused == undecided && o.From == FromChild:
 		return Refuse(res.Refused, "its parent %s cannot continue with it, because %s", parent.GetInstanceId(), why)
 	case why == "":
 		return err
-	case o.Force:
+	case o.Alone:
+		o.done.NeedsForce = o.DryRun && o.compensates && res.Refused != undecided
 		return nil
 	}
 	return Refuse(workflowapi.RefusedParent, "its parent %s cannot continue with it, because %s", parent.GetInstanceId(), why)

@@ -52,6 +52,9 @@ type Plan struct {
 	Open []Step
 	// Ahead says that History records steps of a sliding window earlier than the code asks for them.
 	Ahead bool
+	// compensates says that a failure has caused a step other than its own repetition. fansOut says that a running instance
+	// has open steps that ran beside the failed child that asks it.
+	compensates, fansOut bool
 }
 
 // Step is an activity or a child workflow.
@@ -137,6 +140,7 @@ func (t *timeline) planWithout(removed []call) Plan {
 		s.Held = t.held[s.Begun]
 		p.Failed = append(p.Failed, s.Step)
 	}
+	p.compensates = slices.ContainsFunc(t.failed, func(c call) bool { return c.endedAt <= t.fence && c.Name() != t.failed[len(t.failed)-1].Name() })
 	p.History, p.Inbox = t.without(removed)
 	if t.fatal == nil || len(t.withoutHeld(removed)) > 0 {
 		return p
