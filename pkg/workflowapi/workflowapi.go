@@ -281,7 +281,7 @@ type Attempt struct {
 	// Next is when the attempt is due. It is zero once the attempt has been sent, and while it is held.
 	Next time.Time `json:"next,omitzero"`
 	// Postponed says that the workflow did not wait for the activity at the last retry. The attempt is sent once it does, or by
-	// Retry with Force. Next is then zero, unless an older sidecar has made that retry.
+	// Retry with Start. Next is then zero, unless an older sidecar has made that retry.
 	Postponed bool `json:"postponed,omitempty"`
 }
 
@@ -337,6 +337,8 @@ type ActionRequest struct {
 	Force bool `json:"force,omitempty"`
 	// Alone is Force for Retry, but also continues a failed child, whose parent may have acted on that failure.
 	Alone bool `json:"alone,omitempty"`
+	// Start makes Retry start the held activities with this name in a running instance, as if the workflow waited for them.
+	Start string `json:"start,omitempty"`
 	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
 	EventID uint32 `json:"eventId,omitempty"`
 	NewID   string `json:"newInstanceID,omitempty"`

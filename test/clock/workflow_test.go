@@ -194,7 +194,7 @@ func (a *apps) heldActivity(t *testing.T) {
 	do(t, a.shop, "POST", retry, "{}")
 	a.quiet(t)
 	assert.Equal(t, []string{"charge"}, a.take())
-	assert.Contains(t, do(t, a.shop, "GET", workflowapi.InstancePath(id, workflowapi.ExplainPart), ""), "dapr workflow retry "+id+" --force")
+	assert.Contains(t, do(t, a.shop, "GET", workflowapi.InstancePath(id, workflowapi.ExplainPart), ""), "dapr workflow retry "+id+" --start once")
 	a.advance(t, 9*time.Minute)
 	assert.NotContains(t, symptoms(), `"held"`)
 	a.advance(t, 2*time.Minute)
@@ -203,7 +203,7 @@ func (a *apps) heldActivity(t *testing.T) {
 	assert.Regexp(t, `"kind":"held","name":"careless"[^}]*"count":1[^}]*"instance":"`+id, symptoms())
 	assert.Empty(t, a.take())
 
-	do(t, a.shop, "POST", retry, `{"force": true}`)
+	do(t, a.shop, "POST", retry, `{"start": "once"}`)
 	a.quiet(t)
 	assert.Equal(t, []string{"notify"}, a.take())
 	eventually.True(t, func() bool { return !strings.Contains(symptoms(), `"held"`) }, "the entry ends")

@@ -97,7 +97,8 @@ func (b *Block) holdingInstances(ctx context.Context) []symptom.Symptom {
 	})
 	for i := range found {
 		s := &found[i]
-		s.Error = "no replay has shown that the workflow waits for the activity; if it needs the result, run " + explain.Command("retry", s.Instance) + " --force"
+		s.Error = "no replay has shown that the workflow waits for the activity, so it may have canceled it; only if it needs the result, run " +
+			explain.Command("retry", s.Instance) + " --start ACTIVITY"
 		if !complete {
 			s.Error += "; more instances may hold one than were counted"
 		}

@@ -33,6 +33,7 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		"retry --filter-status RUNNING":           {"POST /pausing/retry {}\n"},
 		"retry child --force":                     {`POST /child/retry {"force":true,"alone":true}` + "\n"},
 		"retry --filter-error bank --force":       {`POST /down/retry {"force":true}` + "\n", `POST /failed/retry {"force":true}` + "\n"},
+		"retry pausing --start charge":            {`POST /pausing/retry {"start":"charge"}` + "\n"},
 		"retry failed":                            {"POST /failed/retry {}\n"},
 		"retry bug --give-up":                     {`POST /bug/retry {"giveUp":true}` + "\n"},
 		"rerun --from-failure --all":              {"POST /failed/rerun-from-failure {}\n"},
@@ -44,6 +45,7 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		assert.ElementsMatch(t, want, h.taken(), line)
 	}
 	for line, want := range map[string]string{
+		"retry -s RUNNING --start charge":                    "--start needs the IDs",
 		"retry busy":                                         "refused",
 		"retry --give-up -s RUNNING":                         "use the status STALLED",
 		"rerun --from-failure --force -s COMPLETED":          "use the status FAILED",

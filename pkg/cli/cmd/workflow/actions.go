@@ -139,6 +139,9 @@ then. An activity that waits for its next attempt runs at once; with filters, th
   dapr workflow retry --filter-error "card declined" --give-up --dry-run`,
 		Args: cmdutil.ArgsAsInUse(0, -1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
+			if c.change.Start != "" && len(ids) == 0 {
+				return cmdutil.FlagErrorf("--start needs the IDs of instances, because other instances may have canceled that activity")
+			}
 			// A selection also finds the failed payments of canceled orders, which nobody has looked at.
 			c.change.Alone = c.change.Force && len(ids) > 0
 			if c.change.GiveUp {
@@ -150,7 +153,10 @@ then. An activity that waits for its next attempt runs at once; with filters, th
 	errorFlag(cmd, &c.change.Error)
 	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let stalled instances fail with their errors, which their parents then get")
 	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Continue a child without its parent; a FAILED one only if you name its ID")
+	cmd.Flags().StringVar(&c.change.Start, "start", "", "Name of a held activity to start; only for one whose result the workflow needs")
 	cmd.MarkFlagsMutuallyExclusive("give-up", "force")
+	cmd.MarkFlagsMutuallyExclusive("give-up", "start")
+	cmdutil.CommandLineOnly(cmd.Flags(), "start")
 	cmdutil.CommandLineOnly(cmd.Flags(), "give-up")
 	cmdutil.CommandLineOnly(cmd.Flags(), "force")
 	return cmd

@@ -194,13 +194,13 @@ func (env *environment) listed(list record.DueList) (all []record.Summary) {
 	return all
 }
 
-func (env *environment) force(id string) workflowapi.Retried {
-	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{Alone: true})
+func (env *environment) startHeld(id, activity string) workflowapi.Retried {
+	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{Start: activity})
 	require.NoError(env.t, err)
 	return done
 }
 
-func TestAHeldActivityIsListedUntilItIsForced(t *testing.T) {
+func TestAHeldActivityIsListedUntilItIsStarted(t *testing.T) {
 	besideTimer := func(c *dotnet.Context, charge *dotnet.Task) error {
 		c.CreateTimer(1000 * time.Hour)
 		return comeBackUnseen(c, charge)
@@ -212,7 +212,7 @@ func TestAHeldActivityIsListedUntilItIsForced(t *testing.T) {
 				env.failBesidePausedCharge("fail")
 				require.Empty(t, env.listed(record.ListHeld))
 				retried := time.Now()
-				assert.Equal(t, []string{"charge"}, env.force("i").Held, "force releases nothing at an instance with an error")
+				assert.Equal(t, []string{"charge"}, env.retry("i").Held)
 				time.Sleep(time.Minute)
 				require.NoError(t, env.raise("i", "other", `"1"`))
 				env.restart()
@@ -223,20 +223,25 @@ func TestAHeldActivityIsListedUntilItIsForced(t *testing.T) {
 				require.Len(t, held, 1)
 				assert.WithinDuration(t, retried, held[0].HeldSince, time.Second)
 				assert.Equal(t, 1, env.runsOf("charge"))
-				env.force("i")
+				env.startHeld("i", "charge")
 				assert.Empty(t, env.listed(record.ListHeld))
 			})
 		}
 	}
 }
 
-func TestForceStartsAnActivityWhoseWaitNoReplayShows(t *testing.T) {
+func TestOnlyItsNameStartsAnActivityWhoseWaitNoReplayShows(t *testing.T) {
 	withSDK(t, afterRace("timer", comeBackUnseen), nil, func(t *testing.T, env *environment) {
 		env.failBesidePausedCharge("fail")
 		env.retry("i")
 		require.Equal(t, "RUNNING", env.status("i", 24*time.Hour))
-		assert.Contains(t, env.retry("i").Message, `the held activity "charge"; --force`)
-		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}}, env.force("i"))
+		assert.Contains(t, env.retry("i").Message, `the held activity "charge"; only if the workflow needs its result`)
+		for _, req := range []workflowapi.ActionRequest{{Force: true}, {Alone: true}, {Start: "invoice"}} {
+			done, err := env.engine().Reopen(t.Context(), "i", req)
+			require.NoError(t, err)
+			assert.Equal(t, workflowapi.RefusedNothing, done.Refused, req)
+		}
+		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}}, env.startHeld("i", "charge"))
 		require.NoError(t, env.raise("i", "go", `"1"`))
 		assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
 		assert.Equal(t, 2, env.runsOf("charge"))

@@ -78,7 +78,7 @@ func (e *Engine) CheckRetry(ctx context.Context, id string) (workflowapi.Retried
 
 // Reopen is Retry with the arguments of a request. A refusal is part of its result, and no error.
 func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRequest) (workflowapi.Retried, error) {
-	return e.requestRetry(ctx, id, reopen.Request{DryRun: req.DryRun, Force: req.Force || req.Alone, Alone: req.Alone})
+	return e.requestRetry(ctx, id, reopen.Request{DryRun: req.DryRun, Force: req.Force || req.Alone, Alone: req.Alone, Start: req.Start})
 }
 
 func (e *Engine) requestRetry(ctx context.Context, id string, req reopen.Request) (workflowapi.Retried, error) {

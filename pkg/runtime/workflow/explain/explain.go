@@ -528,10 +528,15 @@ var plainWord = regexp.MustCompile(`^[\w:./@+=-]+$`)
 
 // Command returns a command line of "dapr workflow" that can be pasted into a shell.
 func Command(verb, argument string) string {
-	if !plainWord.MatchString(argument) {
-		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	return "dapr workflow " + verb + " " + quoted(argument)
+}
+
+// quoted returns a text as one word of a shell.
+func quoted(text string) string {
+	if plainWord.MatchString(text) {
+		return text
 	}
-	return "dapr workflow " + verb + " " + argument
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // unknownWait describes a wait that the history does not show.

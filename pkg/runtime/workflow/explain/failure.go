@@ -28,10 +28,11 @@ func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, progress workflowhistor
 	if a.Max > 0 {
 		w.What += fmt.Sprintf(" of %d", a.Max)
 	}
-	startNow := Command("retry", f.ID)
+	purpose, startNow := "to start it now: ", Command("retry", f.ID)
 	if a.Postponed {
 		w.What += ", held since the last retry"
-		startNow += " --force"
+		purpose = "only if the workflow needs its result and has not canceled it, start it now: "
+		startNow += " --start " + quoted(w.Name)
 	}
 	if progress.After(f.Inbox).Suspension != nil {
 		startNow = "first " + Command("resume", f.ID)
@@ -42,10 +43,10 @@ func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, progress workflowhistor
 		w.Attempt.Next = time.Time{}
 		w.Remedy = afterTheStall
 	case a.Next.IsZero():
-		w.Remedy = "it starts once a replay shows that the workflow waits for it; to start all held activities now: " + startNow
+		w.Remedy = "it starts once a replay shows that the workflow waits for it; " + purpose + startNow
 	default:
 		w.Until = a.Next
-		w.Remedy = "the sidecar starts it by itself; to start it now: " + startNow
+		w.Remedy = "the sidecar starts it by itself; " + purpose + startNow
 		w = f.checkReminder(w)
 	}
 	if text := cmp.Or(a.LastError, a.LastErrorType); text != "" {

@@ -19,8 +19,8 @@ func TestAPausedOrHeldActivityNamesTheCommandThatStartsIt(t *testing.T) {
 		last, want string
 	}{
 		{paused, `workflowStarted{}`, "now: dapr workflow retry i$"},
-		{held, `workflowStarted{}`, "^it starts once a replay shows .* now: dapr workflow retry i --force$"},
-		{workflowapi.Attempt{Number: 2, Next: paused.Next, Postponed: true}, `workflowStarted{}`, "^the sidecar starts it .* now: dapr workflow retry i --force$"},
+		{held, `workflowStarted{}`, "^it starts once a replay shows .*only if the workflow needs .* now: dapr workflow retry i --start ship$"},
+		{workflowapi.Attempt{Number: 2, Next: paused.Next, Postponed: true}, `workflowStarted{}`, "^the sidecar starts it .*only if the workflow needs .* now: dapr workflow retry i --start ship$"},
 		{paused, `executionSuspended{}`, "now: first dapr workflow resume i$"},
 		{held, `executionSuspended{}`, "now: first dapr workflow resume i$"},
 		{held, `executionStalled{}`, "^it runs only if the stalled instance goes on$"},

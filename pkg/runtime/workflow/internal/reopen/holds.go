@@ -110,11 +110,8 @@ func planRunning(in Instance, req Request) (plan Plan) {
 	if i := slices.IndexFunc(t.failed, func(c call) bool { return c.Begun.GetEventId() == req.Step }); i >= 0 && t.progress.Ended == nil {
 		plan.fansOut = len(t.open) > 0 && t.open[0].beganAt < t.failed[i].endedAt
 	}
-	// Without a worker, there is no evidence of a wait, so both functions drop their errors.
-	awaited := sync.OnceValue(func() []int32 {
-		ids, _ := Awaited(in)
-		return ids
-	})
+	// Without a worker, there is no evidence of a wait, so the errors of replays are dropped.
+	awaited, _ := Awaited(in)
 	ask := sync.OnceValues(func() (*probe, error) { return t.probeWithout(nil) })
 	awaitsChild := func(c call) (waits bool) {
 		p, err := ask()
@@ -131,7 +128,7 @@ func planRunning(in Instance, req Request) (plan Plan) {
 			c.Held = t.rivalOf(c) >= 0 && (t.progress.Ended != nil || !awaitsChild(c))
 			plan.Open = append(plan.Open, c.Step)
 		case in.Attempts[id].Paused():
-			c.Held = in.Attempts[id].Postponed() && !req.Alone && !slices.Contains(awaited(), id)
+			c.Held = in.Attempts[id].Postponed() && c.Name() != req.Start && !slices.Contains(awaited, id)
 			plan.Open = append(plan.Open, c.Step)
 		}
 	}

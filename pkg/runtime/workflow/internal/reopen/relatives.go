@@ -52,8 +52,10 @@ type Request struct {
 	// Brief makes a dry run fail with FailedPrecondition where it would need more than maxBriefReplays at one instance.
 	Brief bool `json:"brief,omitempty"`
 	// Force continues a child that has not failed, even if its parent may no longer wait for it. Alone continues any child.
-	Force bool   `json:"force,omitempty"`
-	Alone bool   `json:"alone,omitempty"`
+	Force bool `json:"force,omitempty"`
+	Alone bool `json:"alone,omitempty"`
+	// Start names the held activities that an instance without an error starts.
+	Start string `json:"start,omitempty"`
 	From  Sender `json:"from,omitempty"`
 	// Caller is the ID of the relative that sends the request. Owner.Call sets it.
 	Caller string `json:"caller,omitempty"`
@@ -249,7 +251,7 @@ func (o *operation) continueChildren(ctx context.Context) error {
 	var ready []Step
 	nothing := Refuse(workflowapi.RefusedNothing, "it has neither failed nor stalled on an uncaught error")
 	if len(o.done.Held) > 0 {
-		nothing = Refuse(workflowapi.RefusedNothing, "it has no error, and no replay shows that its code waits for the held activity %.100q; --force starts that anyway", o.done.Held[0])
+		nothing = Refuse(workflowapi.RefusedNothing, "it has no error, and no replay shows that its code waits for the held activity %.100q; only if the workflow needs its result, name it with --start", o.done.Held[0])
 	}
 	for _, s := range o.children {
 		switch res, exists := o.checked[s.Begun.GetEventId()]; {
