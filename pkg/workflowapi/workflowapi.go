@@ -178,6 +178,8 @@ type Explanation struct {
 	Remedy string `json:"remedy,omitempty"`
 	// RetryRefused is a word such as RefusedCompensated if Retry is known to refuse this failed or stalled instance.
 	RetryRefused string `json:"retryRefused,omitempty"`
+	// StillHeld has the names of the activities that a retry still held when the instance ended, each name once.
+	StillHeld []string `json:"stillHeld,omitempty"`
 	// Retries has the latest retries of the current execution, the oldest first, and MoreRetries counts the earlier ones.
 	Retries     []EarlierRetry `json:"retries,omitempty"`
 	MoreRetries int            `json:"moreRetries,omitempty"`
@@ -337,7 +339,7 @@ type ActionRequest struct {
 	Force bool `json:"force,omitempty"`
 	// Alone is Force for Retry, but also continues a failed child, whose parent may have acted on that failure.
 	Alone bool `json:"alone,omitempty"`
-	// Start makes Retry start the held activities with this name in a running instance, as if the workflow waited for them.
+	// Start makes Retry run the held, failed or unfinished activities with this name, as if the workflow waited for them.
 	Start string `json:"start,omitempty"`
 	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
 	EventID uint32 `json:"eventId,omitempty"`

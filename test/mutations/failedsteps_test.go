@@ -22,7 +22,7 @@ var failedStepBugs = []bug{
 	},
 	{
 		name: "a retry starts an activity that it should hold", file: "runtime/workflow/internal/reopen/holds.go", flags: withFailedSteps,
-		old: "if stillRuns || isFanOut && !needsWait {", new: "if BUG || stillRuns || isFanOut && !needsWait {",
+		old: "if stillRuns || isFanOut || isNamed {", new: "if BUG || stillRuns || isFanOut || isNamed {",
 	},
 	{
 		name: "a held activity never starts", file: "runtime/workflow/engine/turn.go", flags: withFailedSteps,

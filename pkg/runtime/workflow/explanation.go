@@ -78,6 +78,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	e := workflowapi.Explanation{Instance: listed(summary)}
 	e.StackTrace = failures.StackTraceOf(summary.Stall.GetExecutionStalled())
 	e.FailedSteps = facts.HiddenFailures()
+	e.StillHeld = facts.StillHeld()
 	e.Retries, e.MoreRetries = facts.EarlierRetries()
 	if facts.HasError() {
 		b.tryRetry(ctx, &facts, summary, instance)

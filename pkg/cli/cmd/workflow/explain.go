@@ -121,6 +121,10 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 		field("  after", cmp.Or(retry.ErrorMessage, retry.ErrorType))
 		field("  steps", describeRetriedSteps(retry))
 	}
+	for _, name := range e.StillHeld {
+		b.WriteString("\n")
+		field("Still held", "the activity "+name+", which has not run since a retry held it")
+	}
 	withFlags := func(remedy string) string {
 		return strings.Join(workflows.SplitRemedy(remedy), "dapr workflow "+appFlags)
 	}

@@ -118,6 +118,10 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 		// The recovery of a completed instance sends its open activities, and must leave out the held ones.
 		maps.Copy(tx.attempts, d.attempts)
 		maps.DeleteFunc(tx.attempts, func(_ int32, a failures.Attempt) bool { return !a.Postponed() })
+	default:
+		// An explanation shows what was still held at the end.
+		maps.Copy(tx.attempts, d.attempts)
+		maps.DeleteFunc(tx.attempts, func(_ int32, a failures.Attempt) bool { return !a.Held() })
 	}
 	if tx.owed.Reopens {
 		tx.attempts.Renew()

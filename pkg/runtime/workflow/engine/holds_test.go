@@ -264,6 +264,49 @@ func TestARecoveryOfACompletedInstanceLeavesOutItsHeldActivity(t *testing.T) {
 	})
 }
 
+func TestAnEndedInstanceKeepsItsHolds(t *testing.T) {
+	for _, end := range []string{"COMPLETED", "TERMINATED"} {
+		withOrder(t, "charge", time.Hour, "reserve", func(t *testing.T, env *environment) {
+			env.afterOutage("w", "fail")
+			time.Sleep(2 * time.Hour)
+			env.retry("i")
+			if end == "COMPLETED" {
+				require.NoError(t, env.raise("i", "go", `"cancel"`))
+			} else {
+				require.NoError(t, env.engine().TerminateByForce(t.Context(), &protos.TerminateRequest{InstanceId: "i"}))
+			}
+			require.Equal(t, end, env.status("i", time.Hour))
+			rec, err := env.records().Load(t.Context(), "i")
+			require.NoError(t, err)
+			attempts, err := failures.Decode(rec.Attempts)
+			require.NoError(t, err)
+			assert.True(t, attempts[0].Held(), end)
+			assert.Empty(t, env.listed(record.ListHeld))
+		})
+	}
+}
+
+func TestItsNameDecidesAnActivityBesideACompensation(t *testing.T) {
+	workflows := dotnet.Workflows{"w": func(c *dotnet.Context, _ string) (string, error) {
+		other := c.CallActivity("install", "")
+		if c.WhenAll(c.CallActivity("charge", "")) == nil {
+			return "", nil
+		}
+		if err := c.WhenAll(c.CallActivity("repay", "")); err != nil {
+			return "", err
+		}
+		return c.Await(other)
+	}}
+	withSDK(t, func(past, news []*protos.HistoryEvent, _ replay) *protos.WorkflowResponse {
+		return workflows.Turn(&protos.WorkflowRequest{InstanceId: "i", PastEvents: past, NewEvents: news})
+	}, nil, func(t *testing.T, env *environment) {
+		env.afterOutage("w", "fail")
+		assert.Regexp(t, `"install" was still running.*--start$`, env.retry("i").Message)
+		assert.Equal(t, []string{"install", "repay"}, env.startHeld("i", "install").Activities)
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+	})
+}
+
 // withOrder runs a test with the workflow "w", which awaits a step until a deadline, and otherwise calls an activity.
 func withOrder(t *testing.T, step string, deadline time.Duration, otherwise string, test func(*testing.T, *environment)) {
 	t.Helper()

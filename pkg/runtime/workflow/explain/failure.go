@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -76,4 +77,19 @@ func (f *Facts) ofHeldFailures() (waits []wait) {
 		waits = append(waits, w)
 	}
 	return waits
+}
+
+// StillHeld returns workflowapi.Explanation.StillHeld. An instance that has not ended has its held activities among its Waits.
+func (f *Facts) StillHeld() (names []string) {
+	if workflowhistory.ProgressOf(f.History).Ended == nil {
+		return nil
+	}
+	open, _ := f.openSteps()
+	for _, e := range open {
+		if f.Attempts[e.GetEventId()].Postponed {
+			names = append(names, e.GetTaskScheduled().GetName())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -68,3 +68,12 @@ func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
 		assert.Regexp(t, want, facts.Remedy())
 	}
 }
+
+func TestAnEndedInstanceShowsWhatWasStillHeld(t *testing.T) {
+	for last, want := range map[string][]string{`executionCompleted{workflowStatus:ORCHESTRATION_STATUS_COMPLETED}`: {"charge"}, `workflowStarted{}`: nil} {
+		history := stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"order"}`,
+			`eventId:0 taskScheduled{name:"charge"}`, `eventId:1 taskScheduled{name:"mail"}`, last)
+		facts := explain.Facts{History: history, Attempts: map[int32]workflowapi.Attempt{0: {Number: 1, Postponed: true}, 1: {Number: 2}}}
+		assert.Equal(t, want, facts.StillHeld())
+	}
+}

@@ -115,6 +115,9 @@ func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInpu
 	for _, wait := range e.Waits {
 		items = append(items, object{"waitsFor", wait.What, "since", wait.Since, "until", wait.Until, "app", wait.AppID, "child", wait.InstanceID, "remedy", wait.Remedy})
 	}
+	for _, name := range e.StillHeld {
+		items = append(items, object{"stillHeld", name})
+	}
 	for _, retry := range slices.Backward(e.Retries) {
 		items = append(items, object{"retried", retry.Time, "errorType", retry.ErrorType, "error", retry.ErrorMessage, "steps", len(retry.Steps) + retry.MoreSteps})
 		for _, step := range retry.Steps {

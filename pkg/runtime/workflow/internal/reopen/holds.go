@@ -3,7 +3,8 @@ package reopen
 import (
 	"cmp"
 	"slices"
-	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
 // A retry cannot tell a call that the code has dropped from one to which it will come back. So it holds both, and each later
@@ -44,25 +45,39 @@ func (p *probe) holds(c call) (bool, error) {
 	attempt, refusal := p.Attempts[c.Begun.GetEventId()], p.final[c.Begun.GetEventId()]
 	needsWait := attempt.Postponed() || refusal != nil
 	hasGoneOn := p.isPassed(c) || p.idle.steps > 0
-	isFanOut := p.ahead || !hasGoneOn && len(p.calls) > maxTested
+	isLargeFanOut := !hasGoneOn && len(p.calls) > maxTested
+	isFanOut := !needsWait && (p.ahead || isLargeFanOut)
 	// A stall does not stop an activity that a worker has.
 	stillRuns := p.progress.Ended == nil && c.isActivity() && c.Failure == nil && !attempt.Paused()
-	if stillRuns || isFanOut && !needsWait {
+	isNamed := c.isActivity() && p.start != "" && c.Name() == p.start
+	if stillRuns || isFanOut || isNamed {
 		return false, nil
 	}
 	if waits, err := p.waitsFor(c); err != nil || waits {
 		return false, cmp.Or(err, refusal)
 	}
-	switch {
-	case needsWait, c.beganAt < p.fence: // A compensation may have undone it in advance.
-		return true, nil
-	case p.canHold(c) && c.Failure != nil, !p.canHold(c) && hasGoneOn:
+	isFailedActivity := p.canHold(c) && c.Failure != nil
+	isPassedChild := !p.canHold(c) && hasGoneOn
+	if needsWait || isFailedActivity || isPassedChild {
 		return true, nil
 	}
-	if alone, err := p.failing(c); err != nil || alone.blindPauses > p.idle.blindPauses {
-		return hasGoneOn, err // No replay shows a wait for it.
+	if waited, err := p.hasWaitedFor(c); err != nil || waited {
+		return waited, err
 	}
-	return p.hasWaitedFor(c)
+	// The call runs in the background, unless its retry policy hides a wait. If the end of the instance has stopped it, a
+	// compensation may also have undone it in advance.
+	alone, err := p.failing(c)
+	hidesWait := hasGoneOn && alone.blindPauses > p.idle.blindPauses
+	mayBeUndone := p.progress.Ended != nil && c.beganAt < p.fence
+	if hidesWait || mayBeUndone {
+		return false, cmp.Or(err, p.undecidable(c))
+	}
+	return false, err
+}
+
+// undecidable refuses an open call that the code may either need or have left.
+func (p *probe) undecidable(c call) error {
+	return Refuse(workflowapi.RefusedOvertaken, "%v; only if the workflow needs that activity, name it with --start", p.refusal(c))
 }
 
 // checkPause refuses a call in a pause of its retry policy if it may have lost a race. Nothing can hold it, because the SDK
@@ -77,16 +92,20 @@ func (p *probe) checkPause(c call) error {
 
 // Awaited returns the IDs of the held activities for which the code of a running instance waits, once it has the events of
 // its inbox. The error is that of Instance.Replay. It takes at most four replays if the code waits for none.
-func Awaited(in Instance) (ids []int32, _ error) {
+func Awaited(in Instance) ([]int32, error) {
 	if !in.Attempts.HasPostponed() {
 		return nil, nil
 	}
 	t := newTimeline(in)
 	t.fatal = nil // The turn may end a stall.
-	held := slices.DeleteFunc(slices.Clone(t.open), func(c call) bool { return !in.Attempts[c.Begun.GetEventId()].Postponed() })
+	return t.awaited(slices.DeleteFunc(slices.Clone(t.open), func(c call) bool { return !in.Attempts[c.Begun.GetEventId()].Postponed() })...)
+}
+
+func (t *timeline) awaited(held ...call) (ids []int32, _ error) {
 	if len(held) == 0 {
 		return nil, nil
 	}
+	t.replays = 0
 	p, err := t.probeWithout(nil)
 	// A group for which the code waits is halved. If the replays run out, the results of those that were found cause the next turn.
 	for groups := [][]call{held}; err == nil && len(groups) > 0 && t.replays+replaysPerTest <= maxTurnReplays; {
@@ -110,22 +129,17 @@ func planRunning(in Instance, req Request) (plan Plan) {
 	if i := slices.IndexFunc(t.failed, func(c call) bool { return c.Begun.GetEventId() == req.Step }); i >= 0 && t.progress.Ended == nil {
 		plan.fansOut = len(t.open) > 0 && t.open[0].beganAt < t.failed[i].endedAt
 	}
-	// Without a worker, there is no evidence of a wait, so the errors of replays are dropped.
-	awaited, _ := Awaited(in)
-	ask := sync.OnceValues(func() (*probe, error) { return t.probeWithout(nil) })
-	awaitsChild := func(c call) (waits bool) {
-		p, err := ask()
-		if err == nil {
-			waits, err = p.waitsFor(c)
-		}
-		return waits && err == nil
-	}
+	awaited, _ := Awaited(in) // Without a worker, there is no evidence of a wait.
 	for _, c := range t.open {
 		id := c.Begun.GetEventId()
 		switch {
 		case req.From == FromChild && id != req.Step:
 		case c.isChild():
-			c.Held = t.rivalOf(c) >= 0 && (t.progress.Ended != nil || !awaitsChild(c))
+			c.Held = t.rivalOf(c) >= 0
+			if c.Held && t.progress.Ended == nil {
+				ids, err := t.awaited(c)
+				c.Held = err != nil || len(ids) == 0
+			}
 			plan.Open = append(plan.Open, c.Step)
 		case in.Attempts[id].Paused():
 			c.Held = in.Attempts[id].Postponed() && c.Name() != req.Start && !slices.Contains(awaited, id)

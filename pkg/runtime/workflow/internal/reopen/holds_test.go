@@ -107,13 +107,33 @@ func TestATurnWithoutHoldsCostsNothing(t *testing.T) {
 	assert.Zero(t, r.replays)
 }
 
-func TestALongHistoryHoldsABackgroundActivityAfterALimitedSearch(t *testing.T) {
-	for events, want := range map[int]string{100: "[1]", 101: "[1] holds [0]"} {
+func TestALongHistoryIsRefusedAfterALimitedSearch(t *testing.T) {
+	for events, want := range map[int]string{100: "[1]", 101: workflowapi.RefusedOvertaken} {
 		r := start(t, during(charge, append(slices.Repeat([]code{wait("go")}, events), ship)...), false, "")
 		for range events {
 			r.play(t, "go")
 		}
 		r.play(t, "-1")
+		assert.Equal(t, want, r.retry(t))
+	}
+}
+
+func TestABackgroundActivityOutlastsALargeFanOut(t *testing.T) {
+	const size = 300
+	r := start(t, during(check, parallel(slices.Repeat([]code{charge}, size)...), ship), true, "")
+	for id := int32(1); id <= size; id++ {
+		r.turn(t, &event{EventId: -1, EventType: &protos.HistoryEvent_TaskCompleted{TaskCompleted: &protos.TaskCompletedEvent{TaskScheduledId: id}}})
+	}
+	r.turn(t, failureOf(size+1))
+	r.Attempts = failures.Attempts{0: {Failed: 1, Due: r.Now.Add(time.Hour)}}
+	assert.Equal(t, "[301]", r.retry(t))
+	assert.Less(t, r.replays, 100)
+}
+
+func TestABackgroundActivityBesideAFallbackIsNeverHeld(t *testing.T) {
+	for stalls, want := range map[bool]string{true: "[2]", false: workflowapi.RefusedOvertaken} {
+		r := start(t, during(charge, catch(check, ship)), stalls, "-1 -2")
+		r.Attempts = failures.Attempts{0: {Failed: 1, Due: r.Now.Add(time.Hour)}}
 		assert.Equal(t, want, r.retry(t))
 	}
 }

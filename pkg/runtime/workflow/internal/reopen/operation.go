@@ -248,7 +248,7 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 		}
 	}
 	if o.state.hasError {
-		rec.final = o.final
+		rec.final, rec.start = o.final, o.Start
 		return Decide(rec.Instance)
 	}
 	return planRunning(rec.Instance, o.Request), nil

@@ -54,7 +54,7 @@ type Request struct {
 	// Force continues a child that has not failed, even if its parent may no longer wait for it. Alone continues any child.
 	Force bool `json:"force,omitempty"`
 	Alone bool `json:"alone,omitempty"`
-	// Start names the held activities that an instance without an error starts.
+	// Start names activities of the instance itself that run as if its code waited for them.
 	Start string `json:"start,omitempty"`
 	From  Sender `json:"from,omitempty"`
 	// Caller is the ID of the relative that sends the request. Owner.Call sets it.

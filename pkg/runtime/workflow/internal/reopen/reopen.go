@@ -40,6 +40,7 @@ type Instance struct {
 	// final has the refusals of the failed children that cannot continue, by the IDs of their steps. Such a child keeps its
 	// failure, and its refusal applies if the code waits for it.
 	final map[int32]error
+	start string // Request.Start
 }
 
 // Plan says how an instance continues. It shares events with the Instance.

@@ -347,7 +347,7 @@ func TestDecide(t *testing.T) {
 		"a step in the background":       {code: during(charge, check, ship), script: "+1 -2", want: "[2]", rest: "+0 +2"},
 		"a failure in the background":    {code: during(charge, check, ship), script: "+1 -2 -0", want: "[2] holds [0]", rest: "+2 +0"},
 		"an open fan-out that has lost":  {code: race(parallel(charge, charge), sleep, refund), script: "t2 -3", want: "[3] holds [0 1]", stalled: "[3]", rest: "+3"},
-		"an open policy that has lost":   {code: race(withPolicy("1"), sleep, sequence(refund, ship)), script: "t1 -2", want: "[2] holds [0]", stalled: "[2]", rest: "+2 +3"},
+		"an open policy that has lost":   {code: race(withPolicy("1"), sleep, sequence(refund, ship)), script: "t1 -2", want: "overtaken", stalled: "[2]"},
 		"an open policy in a fan-out":    {code: failFast(withPolicy("1"), charge, charge), script: "+1 -2", want: "[2]", rest: "+0 +2"},
 
 		"a check that rejects":          {code: during(charge, check, throw), script: "-0 +1", want: "still_fails"},
@@ -406,7 +406,6 @@ func TestAPausedActivityThatTheCodeHasLeftIsHeld(t *testing.T) {
 		"a deadline":             {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] holds [0]"},
 		"a cancellation":         {code: race(charge, wait("cancel"), refund), script: "cancel -1", want: "[1] holds [0]"},
 		"a refund":               {code: saga(failFast(charge, check), refund), script: "-1 -2", want: "[2] holds [0]"},
-		"a fallback":             {code: during(charge, catch(check, ship)), script: "-1 -2", want: "[2] holds [0]"},
 		"a hedge":                {code: race(charge, charge, ship), script: "+1 -2", want: "[2] holds [0]"},
 		"a fan-out":              {code: failFast(charge, sequence(check, ship)), script: "+1 -2", want: "[2]"},
 		"a branch that catches":  {code: during(catch(charge, refund), check, ship), script: "+1 -2", want: "[2] holds [0]"},
@@ -426,12 +425,22 @@ func TestAPausedActivityThatTheCodeHasLeftIsHeld(t *testing.T) {
 
 func TestJavaScriptRefundsAfterAFanOut(t *testing.T) {
 	// Its SDK fails at any further result of a fan-out that has failed.
-	rejects := func(*dotnet.Context) error { return errors.New("Task is already completed") }
+	order := func(c *dotnet.Context) error {
+		first, other := c.CallActivity("charge", "1"), c.CallActivity("charge", "1")
+		if c.WhenAny(first, other) == other {
+			other = first
+		}
+		refunded := c.CallActivity("refund", "1")
+		if c.WhenAny(refunded, other) == other {
+			return errors.New("Task is already completed")
+		}
+		return c.WhenAll(refunded)
+	}
 	for _, c := range []struct {
 		script   string
 		isPaused bool // An attempt that has timed out has succeeded during the pause.
 	}{{"-0 -2", false}, {"-0 -2 +1", false}, {"-0 -2 +1", true}, {"-0 -2 -1", false}} {
-		r := start(t, race(catch(charge, refund), charge, rejects), false, c.script)
+		r := start(t, order, false, c.script)
 		if c.isPaused {
 			r.Attempts = failures.Attempts{1: {Failed: 1, Due: r.Now.Add(time.Hour)}}
 		}

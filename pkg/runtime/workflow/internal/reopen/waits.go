@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
 // No SDK records what its code waits for. So a replay gives the code the failure of a call, and shows whether it reacts.
@@ -96,21 +97,28 @@ func (p *probe) reacts(without, with outcome, calls []call) bool {
 	case with.rejects:
 		return len(calls) > 1 // The JavaScript SDK also rejects the second failure of a fan-out for which the code waits.
 	}
-	return with.ends || p.fatal == nil && with.steps != without.steps
+	beginsSteps := p.fatal == nil && with.steps != without.steps
+	return with.ends || beginsSteps
 }
 
 // hasWaitedFor reports whether the code has waited for a call before some result or event. For example, it waits for a charge
-// until a deadline fires, but never for an invoice in the background. Beyond maxEarlierInputs, it assumes a wait.
+// until a deadline fires, but never for an invoice in the background. Of a fan-out or a loop, it tests only the first
+// maxTested results. It refuses after maxEarlierInputs tests.
 func (p *probe) hasWaitedFor(c call) (bool, error) {
 	events := slices.Concat(p.history, p.inbox)
-	inputs := 0
+	inputs, results := 0, make(map[string]int)
 	for at := slices.Index(events, c.Begun) + 1; at < len(events); at++ {
 		if _, _, isResult := dedup.Of(events[at]); !isResult && events[at].GetEventRaised() == nil {
 			continue
 		}
+		name := Step{Begun: p.stepOf(events[at])}.Name()
+		results[name]++
+		if raised.IsSuccess(events[at]) && results[name] > maxTested {
+			continue
+		}
 		inputs++
 		if inputs > maxEarlierInputs {
-			return true, nil
+			return false, p.undecidable(c)
 		}
 		before, err := p.probeAfter(events[:at])
 		if err != nil {
