@@ -52,6 +52,8 @@ type turn struct {
 	overtakes bool
 	// awaited has the IDs of the held activities for which the code has come to wait.
 	awaited []int32
+	// read has the failures that a retry has removed, and that the code reads in this turn.
+	read []*event
 	// discarded are the starting events that the executions in continued have neither consumed nor carried over.
 	discarded []*event
 }
@@ -143,8 +145,13 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		if err == nil && len(t.continued) == 0 && attempts.HasPostponed() {
 			awaited, err = r.engine.findAwaited(t.ctx, t.request, attempts)
 		}
+		var read []*event
+		if err == nil && len(t.continued) == 0 && attempts.HasHeld() {
+			read, err = r.engine.findRead(t.ctx, t.request, response, attempts, awaited)
+		}
 		r.mailbox.post(func() {
 			t.ready = true
+			t.read = read
 			t.response = response
 			t.receipts = receipts
 			t.overtakes = overtakes
@@ -191,6 +198,9 @@ func (r *turnRunner) handleResponse() error {
 		r.wait.reason, r.wait.until = forBackoff, r.committer.nextRetry()
 		r.report(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
+	case len(t.read) > 0:
+		r.send(t, t.request.GetPastEvents(), slices.Concat(t.read, t.request.GetNewEvents()[1:]), t.request.GetPropagatedHistory())
+		return nil
 	default:
 		d = decide(r.inputOf(t), t.response)
 	}

@@ -31,6 +31,8 @@ type Instance struct {
 	Attempts failures.Attempts
 	// Now decides which timers are due.
 	Now time.Time
+	// WithoutDueTimers lets only the timers fire whose events are in History or Inbox.
+	WithoutDueTimers bool
 	// Replay returns a worker's response to some events, which it must not change. It may block, and may be nil.
 	Replay func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
 

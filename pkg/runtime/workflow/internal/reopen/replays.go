@@ -140,7 +140,7 @@ func isBlindPause(timer *protos.CreateTimerAction) bool {
 func (t *timeline) dueTimers() (fired []*event) {
 	for _, at := range t.steps.Timers() {
 		timer := t.events[at]
-		if due := timer.GetTimerCreated().GetFireAt(); !due.AsTime().After(t.Now) && !t.isPause(timer) {
+		if due := timer.GetTimerCreated().GetFireAt(); !t.WithoutDueTimers && !due.AsTime().After(t.Now) && !t.isPause(timer) {
 			fired = append(fired, &event{EventId: -1, Timestamp: timestamppb.New(t.Now),
 				EventType: &protos.HistoryEvent_TimerFired{TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: due}}})
 		}
