@@ -226,7 +226,7 @@ func (in *instance) checkRetry(caller string) error {
 		return nil
 	}
 	earlier, err := in.engine.RerunOf(in.ctx, summaryOf(d.rec, d.index.Progress))
-	return cmp.Or(err, reopen.CheckEnd(d.rec, earlier))
+	return cmp.Or(err, checkEnd(d.rec, earlier))
 }
 
 // replayer returns a reopen.Instance.Replay that ends with ctx, or when the instance moves.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
@@ -171,4 +172,12 @@ func (p *Plan) undoLastTurn() {
 			break
 		}
 	}
+}
+
+// Code returns the gRPC code for the reason of a refusal.
+func Code(reason string) codes.Code {
+	if reason == workflowapi.RefusedStillFails || reason == workflowapi.RefusedCompensated {
+		return codes.Aborted
+	}
+	return codes.FailedPrecondition
 }
