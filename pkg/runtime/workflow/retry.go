@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -48,7 +47,7 @@ func errOfRefusal(done workflowapi.Retried) error {
 	switch {
 	case done.Refused == workflowapi.RefusedNothing:
 		return apierror.New(workflowapi.CodeConflict, http.StatusConflict, codes.FailedPrecondition, "%s", done.Message)
-	case reopen.Code(done.Refused) == codes.Aborted:
+	case failures.RefusalCode(done.Refused) == codes.Aborted:
 		return apierror.New(workflowapi.CodeStillFails, http.StatusConflict, codes.Aborted, "%s", done.Message)
 	}
 	return apierror.New(workflowapi.CodeRetryRefused, http.StatusConflict, codes.FailedPrecondition, "%s", done.Message)

@@ -196,13 +196,12 @@ func TestARetryAwaitsTheStepsThatWereOpen(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedActivityRunsOnceTheCodeWaitsForIt(t *testing.T) {
+func TestAnInterruptedBackgroundActivityGoesOnBesideARepetition(t *testing.T) {
 	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
 		env.afterOutage("comesBack", "fail")
 		env.restart()
 		require.Equal(t, "FAILED", env.status("i", time.Second))
-		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}, Held: []string{"install"}}, env.retry("i"))
-		env.restart()
+		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"install", "charge"}}, env.retry("i"))
 		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
 		assert.Equal(t, 2, env.runsOf("install i"))
 	})

@@ -65,7 +65,7 @@ func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (workflowapi
 	}
 	done, err := e.Reopen(ctx, id, workflowapi.ActionRequest{})
 	if done.Refused != "" {
-		err = refuse(reopen.Code(done.Refused), "%s", done.Message)
+		err = refuse(failures.RefusalCode(done.Refused), "%s", done.Message)
 	}
 	return done, err
 }

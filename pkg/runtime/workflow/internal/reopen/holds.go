@@ -49,16 +49,18 @@ func (p *probe) holds(c call) (bool, error) {
 	isFanOut := !needsWait && (p.ahead || isLargeFanOut)
 	// A stall does not stop an activity that a worker has.
 	stillRuns := p.progress.Ended == nil && c.isActivity() && c.Failure == nil && !attempt.Paused()
-	isNamed := c.isActivity() && p.start != "" && c.Name() == p.start
+	isNamed := c.isActivity() && c.Name() == p.start
 	if stillRuns || isFanOut || isNamed {
 		return false, nil
 	}
 	if waits, err := p.waitsFor(c); err != nil || waits {
 		return false, cmp.Or(err, refusal)
 	}
-	isFailedActivity := p.canHold(c) && c.Failure != nil
-	isPassedChild := !p.canHold(c) && hasGoneOn
-	if needsWait || isFailedActivity || isPassedChild {
+	isLeft := hasGoneOn
+	if p.canHold(c) {
+		isLeft = c.Failure != nil
+	}
+	if needsWait || isLeft {
 		return true, nil
 	}
 	if waited, err := p.hasWaitedFor(c); err != nil || waited {
@@ -68,7 +70,7 @@ func (p *probe) holds(c call) (bool, error) {
 	// compensation may also have undone it in advance.
 	alone, err := p.failing(c)
 	hidesWait := hasGoneOn && alone.blindPauses > p.idle.blindPauses
-	mayBeUndone := p.progress.Ended != nil && c.beganAt < p.fence
+	mayBeUndone := p.progress.Ended != nil && p.compensatesSince(c.beganAt)
 	if hidesWait || mayBeUndone {
 		return false, cmp.Or(err, p.undecidable(c))
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
-	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
@@ -56,8 +55,7 @@ type Plan struct {
 	Open []Step
 	// Ahead says that History records steps of a sliding window earlier than the code asks for them.
 	Ahead bool
-	// compensates says that a failure has caused a step other than its own repetition. fansOut says that a running instance
-	// has open steps that ran beside the failed child that asks it.
+	// compensates is timeline.compensatesSince the start. fansOut says that steps still run beside the failed child that asks.
 	compensates, fansOut bool
 }
 
@@ -133,7 +131,7 @@ func Decide(in Instance) (Plan, error) {
 
 // planWithout returns the plan that removes the failures of some calls.
 func (t *timeline) planWithout(removed []call) Plan {
-	p := Plan{Ahead: t.ahead}
+	p := Plan{Ahead: t.ahead, compensates: t.compensatesSince(0)}
 	for _, s := range t.open {
 		s.Held = t.held[s.Begun]
 		if !t.isPause(s.Begun) {
@@ -144,7 +142,6 @@ func (t *timeline) planWithout(removed []call) Plan {
 		s.Held = t.held[s.Begun]
 		p.Failed = append(p.Failed, s.Step)
 	}
-	p.compensates = slices.ContainsFunc(t.failed, func(c call) bool { return c.endedAt <= t.fence && c.Name() != t.failed[len(t.failed)-1].Name() })
 	p.History, p.Inbox = t.without(removed)
 	if t.fatal == nil || len(t.withoutHeld(removed)) > 0 {
 		return p
@@ -172,12 +169,4 @@ func (p *Plan) undoLastTurn() {
 			break
 		}
 	}
-}
-
-// Code returns the gRPC code for the reason of a refusal.
-func Code(reason string) codes.Code {
-	if reason == workflowapi.RefusedStillFails || reason == workflowapi.RefusedCompensated {
-		return codes.Aborted
-	}
-	return codes.FailedPrecondition
 }

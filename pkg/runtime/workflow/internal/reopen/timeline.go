@@ -211,6 +211,17 @@ func (t *timeline) stays(c call) bool {
 	return cannotBeHeld || c.endedAt <= t.fence || mayBeUndone
 }
 
+// compensatesSince reports whether a failure after some position has caused something else than a repetition of its call.
+func (t *timeline) compensatesSince(at int) bool {
+	return slices.ContainsFunc(t.failed, func(c call) bool {
+		if c.endedAt <= at || c.endedAt > t.fence {
+			return false
+		}
+		next := slices.IndexFunc(t.events[c.endedAt:], func(e *event) bool { return Step{Begun: e}.Name() != "" })
+		return next < 0 || Step{Begun: t.events[c.endedAt+next]}.Name() != c.Name()
+	})
+}
+
 // canHold reports whether the sidecar can start a call later. A child is continued by its own owner, at the retry or never.
 func (t *timeline) canHold(c call) bool { return c.isActivity() && !t.ForRerun }
 
