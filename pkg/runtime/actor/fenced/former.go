@@ -62,12 +62,18 @@ func (s *State) Freshness() Freshness {
 	return Fresh
 }
 
-// Check reads the owner key to find the Freshness, which is Unknown after an error. Call it before the other methods, and
+// Check reads the owner key to find the Freshness, unless the marker shows that no key lists the replica. The Freshness
+// is Unknown after an error. Call it before the other methods, and
 // again while the Freshness is Unknown. The claim uses its result, so an activation that uses state needs no further read.
 func (s *State) Check(ctx context.Context) error {
 	s.freshness.CompareAndSwap(uint32(Fresh), uint32(Unknown))
 	return s.locked(ctx, func(ctx context.Context) error {
 		if s.Freshness() != Unknown {
+			return nil
+		}
+		s.store.awaitMarker(ctx)
+		if !s.store.NeedsCheck() {
+			s.freshness.Store(uint32(Fresh))
 			return nil
 		}
 		o, err := s.readOwner(ctx)
@@ -76,7 +82,6 @@ func (s *State) Check(ctx context.Context) error {
 		}
 		s.checked = &o
 		s.judge(o)
-		s.store.noteCheck(ctx)
 		return nil
 	})
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -25,8 +25,8 @@ type marker struct {
 	// outstanding counts the activations that may have written an owner key, and have not released it.
 	outstanding atomic.Int64
 
-	// mu is held during a request for the marker. Nobody waits for it.
-	mu            sync.Mutex
+	// mu is held during a request for the marker.
+	mu            goroutine.LongMutex
 	isRead, isSet atomic.Bool
 }
 
@@ -47,13 +47,15 @@ func (s *Store) NeedsCheck() bool {
 	return !isInNoList && s.hasIdentity()
 }
 
-// noteCheck follows a successful check, and reads the marker if that has not been done.
-func (s *Store) noteCheck(ctx context.Context) {
+// awaitMarker reads the marker if that has not been done. The first activations of a sidecar share that read.
+func (s *Store) awaitMarker(ctx context.Context) {
 	m := &s.marker
-	if !m.isRead.Load() && m.mu.TryLock() {
-		defer m.mu.Unlock()
-		s.readMarker(ctx)
+	if m.isRead.Load() {
+		return
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s.readMarker(ctx)
 }
 
 // readMarker leaves a failure to the next check or claim. The caller holds marker.mu.
@@ -76,9 +78,10 @@ func (s *Store) readMarker(ctx context.Context) {
 // setMarker writes the marker after a claim, unless it exists. It leaves a failure to the next claim.
 func (s *Store) setMarker(ctx context.Context) {
 	m := &s.marker
-	if m.isSet.Load() || !s.hasIdentity() || !m.mu.TryLock() {
+	if m.isSet.Load() || !s.hasIdentity() {
 		return
 	}
+	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.readMarker(ctx) // after the write, nobody could tell whether an earlier sidecar has left the marker
 	if m.isRead.Load() && !m.isSet.Load() {

@@ -72,36 +72,23 @@ func TestAStoreWithoutAMarkerChecksOnlyAfterALoss(t *testing.T) {
 	require.True(t, store.NeedsCheck())
 }
 
-func TestOwnerKeysOfSidecarsThatWriteNoMarker(t *testing.T) {
-	listed := func(t *testing.T) *block.Block {
-		t.Helper()
-		b := shared(t)
-		const row = `{"token":"","version":1,"write":0,"former":[{"address":"pod","run":"4XQ7ZK2MBA"}]}`
-		require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "1", []block.Operation{upsert(fenced.OwnerKey, row)}))
-		return b
-	}
-	t.Run("the first activation finds the listing", func(t *testing.T) {
-		b := listed(t)
-		store := fenced.NewAt(b, "pod")
-		s := store.Activate("cart", "1", placed)
-		require.NoError(t, s.Check(t.Context()))
-		require.Equal(t, fenced.Stale, s.Freshness())
-		s.Reset()
-		require.NoError(t, set(t, s, "1"))
-		require.NoError(t, s.Release(t.Context()))
-		require.NoError(t, store.Close(t.Context()))
-		require.True(t, warm(t, b).NeedsCheck(), "other owner keys may list the replica too")
-	})
-	t.Run("a later claim finds it, and its turn can write what it has read", func(t *testing.T) {
-		store := warm(t, listed(t))
-		require.False(t, store.NeedsCheck())
-		s := store.Activate("cart", "1", placed)
-		_, err := s.Get(t.Context(), "n")
-		require.NoError(t, err)
-		require.NoError(t, set(t, s, "1"))
-		require.Equal(t, fenced.Stale, s.Freshness())
-		require.True(t, store.NeedsCheck())
-	})
+func TestAClaimFindsTheListingOfASidecarThatWroteNoMarker(t *testing.T) {
+	b := shared(t)
+	const row = `{"token":"","version":1,"write":0,"former":[{"address":"pod","run":"4XQ7ZK2MBA"}]}`
+	require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "1", []block.Operation{upsert(fenced.OwnerKey, row)}))
+	store := warm(t, b)
+	require.False(t, store.NeedsCheck())
+	s := store.Activate("cart", "1", placed)
+	_, err := s.Get(t.Context(), "n")
+	require.NoError(t, err)
+	require.NoError(t, set(t, s, "1"), "its turn can write what it has read")
+	require.Equal(t, fenced.Stale, s.Freshness())
+	require.True(t, store.NeedsCheck())
+
+	s.Reset()
+	require.NoError(t, s.Release(t.Context()))
+	require.NoError(t, store.Close(t.Context()))
+	require.True(t, warm(t, b).NeedsCheck(), "other owner keys may list the replica too")
 }
 
 func TestAClaimNoticesAWriteSinceItsCheck(t *testing.T) {
