@@ -63,8 +63,8 @@ func (s *State) Freshness() Freshness {
 }
 
 // Check reads the owner key to find the Freshness, unless the marker shows that no key lists the replica. The Freshness
-// is Unknown after an error. Call it before the other methods, and
-// again while the Freshness is Unknown. The claim uses its result, so an activation that uses state needs no further read.
+// is Unknown after an error. Call it before the other methods, and again while the Freshness is Unknown. The claim uses its
+// result, so an activation that uses state needs no further read.
 func (s *State) Check(ctx context.Context) error {
 	s.freshness.CompareAndSwap(uint32(Fresh), uint32(Unknown))
 	return s.locked(ctx, func(ctx context.Context) error {

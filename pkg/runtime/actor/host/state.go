@@ -94,8 +94,10 @@ func (h *Host) mayClaim(m *mailbox, s *fenced.State) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	isCurrent := m.state == s || m.reset != nil && m.reset.state == s
-	if !isCurrent || m.ending != nil && m.ending.mayHaveSuccessor() {
+	isBeingReset := m.reset != nil && m.reset.state == s
+	isCurrent := m.state == s || isBeingReset
+	mayHaveSuccessor := m.ending != nil && m.ending.mayHaveSuccessor()
+	if !isCurrent || mayHaveSuccessor {
 		return fmt.Errorf("%w: %s has moved", fenced.ErrLost, m.actor())
 	}
 	return nil
