@@ -130,7 +130,7 @@ func (h httpCallbacks) turn(ctx context.Context, actor Ref, req *app.Request, ca
 		return nil, err
 	}
 	method, out := req.Path, &app.Request{
-		Verb: http.MethodPut, Path: "/actors/" + actor.Type + "/" + actor.ID + "/method/" + req.Path, Query: req.Query,
+		Verb: http.MethodPut, Path: methodPath(actor, req.Path), Query: req.Query,
 		Header: req.Header, Data: req.Data, ContentLength: int64(len(req.Data)),
 	}
 	abandon := out.DetachData()

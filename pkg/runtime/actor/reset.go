@@ -73,7 +73,7 @@ func (h httpCallbacks) callMethod(ctx context.Context, actor Ref, method string)
 }
 
 func methodPath(actor Ref, method string) string {
-	return "/actors/" + actor.String() + "/method/" + method
+	return "/actors/" + actor.Type + "/" + actor.ID + "/method/" + method
 }
 
 // request sends a request to the app even if that is unhealthy or busy, and returns the response's body. name is for its error.
