@@ -26,6 +26,7 @@ type content struct {
 	Name      string `json:"name"`
 	Dashboard bool   `json:"dashboard"`
 	Common    shared `json:"common"`
+	Steps     []step `json:"steps"`
 	Apps      []one  `json:"apps"`
 }
 

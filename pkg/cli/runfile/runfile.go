@@ -126,9 +126,11 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	r.Require("apps", len(content.Apps) > 0)
 	r.resolve("common", dir, &content.Common)
 	file := &File{Path: path, Name: content.Name, Dashboard: content.Dashboard}
+	steps := r.steps(dir, content.Steps, content.Common)
 	for i, fields := range content.Apps {
 		field := fmt.Sprintf("apps[%d]", i)
 		app := r.app(field, dir, fields, content.Common)
+		app.Steps = steps
 		if check != nil && app.Dir != "" {
 			r.Add(field, check(&app))
 		}

@@ -73,7 +73,7 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 		o := app.RunOptions
 		o.Watchdog, o.Daprd, o.LogAsJSON = opts.run.Watchdog, opts.run.Daprd, opts.LogAsJSON
 		o.NoLocalRedis = opts.run.NoLocalRedis
-		o.Env = slices.Concat(opts.Env, o.Env)
+		o.Inherit(opts.Env)
 		if app.RuntimePath != "" {
 			other := layout.Layout{Root: filepath.Join(app.RuntimePath, layout.FolderName)}
 			if o.Daprd, err = opts.Daprd(ctx, other, opts.Status.Info); err != nil {

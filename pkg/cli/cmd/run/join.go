@@ -156,7 +156,7 @@ func (opts *runOptions) joinedApp() (o runner.RunOptions, err error) {
 			return o, cmdutil.FlagErrorf("--join runs one app: name it, as in \"dapr run --join -f %s %s\"", opts.runFile, file.Apps[0].AppID)
 		}
 		o = file.Apps[0].RunOptions
-		o.Env = slices.Concat(opts.Env, o.Env)
+		o.Inherit(opts.Env)
 	}
 	if o.Layout, err = opts.Layout(); err != nil {
 		return o, err

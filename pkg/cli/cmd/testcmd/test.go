@@ -248,7 +248,9 @@ func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
 	}
 	for i := range apps {
 		app := &apps[i]
-		app.Watchdog, app.Daprd, app.Env = []string{executable, watchdog.Name}, daprd, slices.Concat(opts.Env, app.Env)
+		app.Watchdog = []string{executable, watchdog.Name}
+		app.Daprd = daprd
+		app.Inherit(opts.Env)
 	}
 	return apps, nil
 }

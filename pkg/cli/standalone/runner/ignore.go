@@ -24,6 +24,8 @@ type ignoreRules struct {
 	rules []ignoreRule
 	// command starts the app, in base.
 	command []string
+	// steps restart the app themselves, when they have handled a change of their files.
+	steps []Step
 }
 
 type ignoreRule struct {
@@ -76,6 +78,9 @@ func parseIgnoreRule(pattern string) (r ignoreRule, err error) {
 // ignores reports whether changes of a file or directory below root are ignored. As in Git, everything in an ignored
 // directory is ignored. root itself is never ignored, because the user has named it, nor are base and its parents.
 func (all ignoreRules) ignores(root, name string, isDir bool) bool {
+	if slices.ContainsFunc(all.steps, func(s Step) bool { return slices.Contains(s.Watch, name) }) {
+		return true
+	}
 	for ; len(name) > len(root); name, isDir = filepath.Dir(name), true {
 		relative, err := filepath.Rel(all.base, name)
 		if err != nil { // it is on another drive

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -119,6 +120,8 @@ type RunOptions struct {
 	Terminal bool
 	// DependsOn has the ids of the apps in the same run file that this one waits for.
 	DependsOn map[string]Stage
+	// Steps must succeed before the app starts. The apps of a run file have the same steps, which run once for all.
+	Steps []Step
 
 	// Isolation is set for a run that has its own runtime directory.
 	Isolation Isolation
@@ -249,6 +252,7 @@ func (o *RunOptions) completeWatch() error {
 		return fmt.Errorf("%s %w", o.option("watch-ignore"), err)
 	}
 	o.ignore.command = o.Command
+	o.ignore.steps = o.Steps
 	return nil
 }
 
@@ -274,10 +278,9 @@ func (o *RunOptions) checkCommand() error {
 		return nil
 	}
 	isPath := filepath.Base(o.Command[0]) != o.Command[0]
-	for _, stage := range o.DependsOn {
-		if isPath && stage == Completed {
-			return nil // That step may create the program, such as .venv/bin/python.
-		}
+	isPrepared := len(o.Steps) > 0 || slices.Contains(slices.Collect(maps.Values(o.DependsOn)), Completed)
+	if isPath && isPrepared {
+		return nil // A step may create the program, such as .venv/bin/python.
 	}
 	if _, _, err := lookpath.Find(o.Dir, o.Env, o.Command[0]); err != nil {
 		return notFound(o.Command[0], err)

@@ -114,6 +114,11 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	}
 	t.keys = make(chan struct{}, 2)
 	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
+	stopSteps, err := t.startSteps(apps)
+	if err != nil {
+		return err
+	}
+	defer stopSteps()
 	// over is canceled when all apps must stop or have exited.
 	over, finish := context.WithCancel(t.stopCtx)
 	defer finish()

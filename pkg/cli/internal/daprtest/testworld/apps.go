@@ -178,6 +178,10 @@ func (e *environment) overrideRunOptions(app *runner.RunOptions) {
 	app.AppLog = runner.ToBoth
 	app.SidecarLog = runner.ToFile
 	app.Watch = nil
+	app.Steps = slices.Clone(app.Steps)
+	for i := range app.Steps {
+		app.Steps[i].Watch = nil
+	}
 
 	app.HTTPPort = 0
 	app.GRPCPort = 0
