@@ -12,6 +12,8 @@ import (
 const (
 	// DrainPath begins a reset in a process, calls its Drainers, and responds with the sum of what they have found.
 	DrainPath = "/reset/drain"
+	// ListJobsPath responds with the JobNames of the local service.
+	ListJobsPath = "/reset/list-jobs"
 	// KeepJobsPath takes names. Until RestoreJobsPath is called, the drains of the local service put the jobs and
 	// reminders with these names aside.
 	KeepJobsPath = "/reset/keep-jobs"
@@ -22,6 +24,12 @@ const (
 	// ResumePath ends a reset in a process. It takes whether the reset has succeeded, and then clears the records.
 	ResumePath = "/reset/resume"
 )
+
+// JobNames has the sorted names of what the apps have scheduled, without the timers of workflows and cron bindings.
+type JobNames struct {
+	Jobs      []string `json:"jobs"`
+	Reminders []string `json:"reminders"`
+}
 
 // Drainer is a part of a process that holds something of a test in memory.
 type Drainer interface {

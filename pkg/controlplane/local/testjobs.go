@@ -24,9 +24,30 @@ type testJobs struct {
 
 func (l *local) handleTestJobs() *testJobs {
 	j := &testJobs{local: l, aside: make(map[schedulerapi.Key]schedulerapi.Record)}
+	testapi.Handle(l.test, testapi.ListJobsPath, j.list)
 	testapi.Handle(l.test, testapi.KeepJobsPath, j.keep)
 	testapi.Handle(l.test, testapi.RestoreJobsPath, j.restore)
 	return j
+}
+
+func (j *testJobs) list(ctx context.Context, _ struct{}) (testapi.JobNames, error) {
+	scheduler := j.local.scheduler.Load()
+	if scheduler == nil {
+		return testapi.JobNames{}, nil
+	}
+	jobs, reminders := make(map[string]bool), make(map[string]bool)
+	for r, err := range schedulerapi.All(ctx, scheduler.Admin(), schedulerapi.ListRequest{}) {
+		switch {
+		case err != nil:
+			return testapi.JobNames{}, err
+		case reservedactor.Is(r.Key.ActorType), schedulerext.IsCron(r.Key.Name):
+		case r.Key.ActorType == "":
+			jobs[r.Key.Name] = true
+		default:
+			reminders[r.Key.Name] = true
+		}
+	}
+	return testapi.JobNames{Jobs: slices.Sorted(maps.Keys(jobs)), Reminders: slices.Sorted(maps.Keys(reminders))}, nil
 }
 
 func (j *testJobs) keep(_ context.Context, names []string) (struct{}, error) {

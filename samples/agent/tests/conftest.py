@@ -1,6 +1,6 @@
 """The fixture dapr gives each test file its own environment, and resets it before each test.
 
-A test file can set DAPR_MOCKS to the names to mock, and DAPR_KEEP_JOBS to the jobs that a reset keeps.
+A test file can set DAPR_MOCKS to the names to mock, and DAPR_KEEP_JOBS to more jobs that a reset keeps.
 Keyword arguments are the fields of the test API. Write from_ and except_ for "from" and "except".
 Written by "dapr test init pytest", and yours to change.
 """
@@ -48,8 +48,8 @@ class Dapr:
         self.api("POST", "/quiet", **{"timeout": TIMEOUT, **fields})
 
     def reset(self, **fields: Any) -> None:
-        """Removes all data, faults and answers of mocks."""
-        self.api("POST", "/reset", **{"timeout": TIMEOUT, **fields})
+        """Removes all data, faults and answers of mocks, except the jobs from the apps' start."""
+        self.api("POST", "/reset", **{"timeout": TIMEOUT, "keepStartupJobs": True, **fields})
 
     def fault(self, kind: str, **fields: Any) -> None:
         """Injects an "error", a "delay" or a "duplicate"."""

@@ -26,7 +26,7 @@ export class Dapr {
   /** Waits until the apps are idle. @type {(fields?: Fields) => Promise<unknown>} */
   quiet = (fields) => this.api("POST", "/quiet", { timeout, ...fields });
   /** Removes all data, faults and answers of mocks. @type {(fields?: Fields) => Promise<unknown>} */
-  reset = (fields) => this.api("POST", "/reset", { timeout, ...fields });
+  reset = (fields) => this.api("POST", "/reset", { timeout, keepStartupJobs: true, ...fields });
   /** Injects a fault. @type {(kind: "error" | "delay" | "duplicate", fields: Fields) => Promise<unknown>} */
   fault = (kind, fields) => this.api("POST", "/faults", { kind, ...fields });
   /** Sets an answer of a mock. @type {(mock: string, fields?: Fields) => Promise<unknown>} */
@@ -90,7 +90,7 @@ async function start(mock) {
 
 /**
  * Call it once in a test file. A failed test ends the environment to show its report, so the next gets a new one.
- * @param {{mock?: string[], keepJobs?: string[]}} options the names to mock, and the jobs that a reset keeps
+ * @param {{mock?: string[], keepJobs?: string[]}} options the names to mock, and more jobs that a reset keeps
  */
 export function useDapr({ mock = [], keepJobs = [] } = {}) {
   const dapr = new Dapr();

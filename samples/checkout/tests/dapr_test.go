@@ -27,7 +27,7 @@ import (
 var (
 	// daprUpFlags has more flags for "dapr test up", which starts the environment unless "dapr test" runs the tests.
 	daprUpFlags []string
-	// daprKeepJobs has the jobs that the reset before a test keeps.
+	// daprKeepJobs has the jobs that the reset before a test keeps, beside those from the apps' start.
 	daprKeepJobs []string
 	// daprTimeout is how long a helper waits for the apps.
 	daprTimeout = cmp.Or(os.Getenv("DAPR_TEST_TIMEOUT"), "30s")
@@ -89,10 +89,10 @@ func (d daprTest) Quiet() {
 	d.API("POST", "/quiet", map[string]any{"timeout": daprTimeout})
 }
 
-// Reset removes all data, faults and answers of mocks.
+// Reset removes all data, faults and answers of mocks, except the jobs from the apps' start.
 func (d daprTest) Reset(keepJobs ...string) {
 	d.t.Helper()
-	d.API("POST", "/reset", map[string]any{"keepJobs": keepJobs, "timeout": daprTimeout})
+	d.API("POST", "/reset", map[string]any{"keepJobs": keepJobs, "keepStartupJobs": true, "timeout": daprTimeout})
 }
 
 // Fault injects an "error", a "delay" or a "duplicate".

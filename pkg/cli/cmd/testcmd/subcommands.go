@@ -94,6 +94,9 @@ func newCmdReset(f *cmdutil.Factory) *cobra.Command {
 	keep := cmd.Flags().StringArray("keep-job", nil, "Keep the jobs and reminders with this name (repeatable)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		done, err := post[testworld.ResetAnswer](cmd.Context(), f, "/reset", testworld.ResetRequest{KeepJobs: *keep, Wait: testworld.Wait{Timeout: timeout.String()}})
+		if len(done.DeletedJobs) > 0 {
+			f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Info, "Deleted the jobs and reminders with %d name(s): %.500s", len(done.DeletedJobs), strings.Join(done.DeletedJobs, ", "))
+		}
 		for _, name := range *keep {
 			if err == nil && !slices.Contains(done.KeptJobs, name) {
 				f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Warning, `No job or reminder has the name %q, so none was kept. "dapr scheduler list" shows the names`, name)

@@ -52,6 +52,16 @@ func (o *Ops) ResetKeeping(ctx context.Context, timeout time.Duration, jobs []st
 	return kept, nil
 }
 
+// JobNames returns the names of the apps' jobs and reminders.
+func (o *Ops) JobNames(ctx context.Context) (testapi.JobNames, error) {
+	ps, err := o.processes()
+	if err != nil {
+		return testapi.JobNames{}, err
+	}
+	names, err := ask[testapi.JobNames](ctx, o.world, ps.service, testapi.ListJobsPath, nil)
+	return names[0], err
+}
+
 func (o *Ops) reset(ctx context.Context, ps processes, timeout time.Duration) error {
 	if err := o.stopWork(ctx, ps, timeout); err != nil {
 		return err

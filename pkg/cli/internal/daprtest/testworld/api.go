@@ -79,7 +79,7 @@ func (e *environment) startAPI(clock *testclock.Clock, res *resources) (*apiServ
 		return e.serveDelete(in)
 	})
 	handle(mux, "GET /report", e.serveReport)
-	addOperationRoutes(mux, testops.New(e.testMode, clock), res, e.beginTest)
+	addOperationRoutes(mux, testops.New(e.testMode, clock), res, &e.resets, e.beginTest)
 	addMockRoutes(mux, e.testMode, res.mocks)
 	s.server = &http.Server{Handler: s.guard(mux), ReadHeaderTimeout: time.Minute, ConnContext: withClient}
 	go func() {

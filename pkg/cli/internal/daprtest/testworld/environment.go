@@ -62,8 +62,9 @@ type environment struct {
 	// tape is nil unless the run records or replays.
 	tape *recording.Session
 
-	api  *apiServer
-	apps *runner.Group
+	api    *apiServer
+	apps   *runner.Group
+	resets resets
 	// testBegan is the real time at which the report begins, or nil.
 	testBegan atomic.Pointer[time.Time]
 	// launched is closed when apps is set.
@@ -275,7 +276,7 @@ func (e *environment) stopAppsAndReport(ctx, forced context.Context, out *outcom
 	} else if out.needsReport {
 		logs := logLines(e.apps.Members())
 		traces := e.failedTraces(ctx)
-		out.Report = slices.Concat(logs, crashLines, traces, deadLetters, e.api.overlap.hint(), out.furtherReport)
+		out.Report = slices.Concat(logs, crashLines, traces, deadLetters, e.resets.report(), e.api.overlap.hint(), out.furtherReport)
 	}
 }
 

@@ -78,7 +78,7 @@ func (e *environment) serveReport(r *http.Request, _ struct{}) (any, error) {
 // currentReport returns the report while the apps run, and an error if a program has crashed.
 func (e *environment) currentReport(ctx context.Context) ([]Section, error) {
 	crashLines, err := crashes(e.apps)
-	return slices.Concat(logLines(e.apps.Members()), crashLines, e.failedTraces(ctx), e.deadLetters(ctx)), err
+	return slices.Concat(logLines(e.apps.Members()), crashLines, e.failedTraces(ctx), e.deadLetters(ctx), e.resets.report()), err
 }
 
 // logLines returns the last lines of each app, and the first warnings of its sidecar.

@@ -99,17 +99,20 @@ func addClockRoutes(mux *http.ServeMux, clock *testclock.Clock) {
 type ResetRequest struct {
 	// KeepJobs has the names of the jobs and reminders that stay.
 	KeepJobs []string `json:"keepJobs,omitempty"`
+	// KeepStartupJobs also keeps the jobs that the environment had at its first reset.
+	KeepStartupJobs bool `json:"keepStartupJobs,omitempty"`
 	Wait
 }
 
 // ResetAnswer is the response of POST /reset.
 type ResetAnswer struct {
-	// KeptJobs has the names of KeepJobs that a job or a reminder has.
-	KeptJobs []string `json:"keptJobs,omitempty"`
+	// KeptJobs and DeletedJobs have the names of the apps' jobs and reminders.
+	KeptJobs    []string `json:"keptJobs,omitempty"`
+	DeletedJobs []string `json:"deletedJobs,omitempty"`
 }
 
 // addOperationRoutes adds the routes for configuration items, faults, the reset, and recorded events and calls.
-func addOperationRoutes(mux *http.ServeMux, ops *testops.Ops, res *resources, afterReset func()) {
+func addOperationRoutes(mux *http.ServeMux, ops *testops.Ops, res *resources, resets *resets, afterReset func()) {
 	handle(mux, "POST /configure", func(r *http.Request, c testops.Configuration) (any, error) {
 		return struct{}{}, ops.Configure(r.Context(), c, res.redisPorts["configuration"])
 	})
@@ -126,13 +129,13 @@ func addOperationRoutes(mux *http.ServeMux, ops *testops.Ops, res *resources, af
 		}
 		restoreDelays := res.mocks.SkipDelays()
 		defer restoreDelays()
-		kept, err := ops.ResetKeeping(r.Context(), timeout, in.KeepJobs)
+		answer, err := resets.reset(r.Context(), ops, timeout, in)
 		if err != nil {
 			return nil, err
 		}
 		res.mocks.Reset()
 		afterReset()
-		return ResetAnswer{KeptJobs: kept}, nil
+		return answer, nil
 	})
 	handle(mux, "GET /events", func(r *http.Request, _ struct{}) (any, error) {
 		if err := onlyParameters(r, "app", "pubsub", "topic"); err != nil {

@@ -53,7 +53,7 @@ public class DaprEnvironment : IDisposable
     public void Quiet() => Api(HttpMethod.Post, "/quiet", new { timeout });
 
     /// <summary>Removes all data, faults and answers of mocks.</summary>
-    public void Reset(params string[] keepJobs) => Api(HttpMethod.Post, "/reset", new { keepJobs, timeout });
+    public void Reset(params string[] keepJobs) => Api(HttpMethod.Post, "/reset", new { keepJobs, keepStartupJobs = true, timeout });
 
     /// <summary>Injects an "error", a "delay" or a "duplicate", with fields such as new { app = "billing", count = 2 }.</summary>
     public void Fault(string kind, object fields) => Api(HttpMethod.Post, "/faults", With("kind", kind, fields));

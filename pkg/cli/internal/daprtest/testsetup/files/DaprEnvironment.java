@@ -47,7 +47,7 @@ public final class DaprEnvironment
     implements BeforeAllCallback, TestInstancePreConstructCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
   /** More flags for "dapr test up", which starts the environment unless "dapr test" runs the tests. */
   private static final List<String> UP_FLAGS = List.of();
-  /** The jobs that the reset before a test keeps. */
+  /** The jobs that the reset before a test keeps, beside those from the apps' start. */
   private static final String[] KEEP_JOBS = {};
   /** How long a helper waits for the apps. */
   private static final String TIMEOUT = System.getenv().getOrDefault("DAPR_TEST_TIMEOUT", "30s");
@@ -86,7 +86,7 @@ public final class DaprEnvironment
 
   /** Removes all data, faults and answers of mocks. */
   public void reset(String... keepJobs) {
-    api("POST", "/reset", Map.of("keepJobs", List.of(keepJobs), "timeout", TIMEOUT));
+    api("POST", "/reset", Map.of("keepJobs", List.of(keepJobs), "keepStartupJobs", true, "timeout", TIMEOUT));
   }
 
   /** Injects an "error", a "delay" or a "duplicate". */
