@@ -44,6 +44,8 @@ func TestProjects(t *testing.T) {
 			run := m.start(t)
 			checkOneOrder(t, m, run, project.orderStateCalls)
 			checkApproval(t, m, run)
+			assert.NotContains(t, m.sh(t, "dapr list"), "install")
+			assert.Empty(t, run.Lines("DurableTask"))
 			assert.Regexp(t, project.passed, m.sh(t, m.testCommand))
 			assert.Empty(t, run.Lines(" has changed"), "builds and tests restart no app")
 			assert.Empty(t, m.sh(t, "git -C my-shop ls-files --modified --others --exclude-standard"))

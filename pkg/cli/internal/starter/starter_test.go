@@ -59,6 +59,8 @@ func TestFiles(t *testing.T) {
 			}
 			assert.Contains(t, got[".gitignore"], ".dapr/\n")
 			assert.Contains(t, got["config.yaml"], "name: my-store\n")
+			assert.Regexp(t, `\nUSER [1-9]\d*(:\d+)?\n`, got["Dockerfile"])
+			assert.Contains(t, got[".dockerignore"], "secrets.json\n")
 			assert.Contains(t, got["dapr.yaml"], "\ndashboard: true\n")
 			assert.Contains(t, got["README.md"], "\ndapr run -f .\ndapr invoke -a orders -m orders -f order.json\n")
 			assert.Equal(t, strings.Contains(got["order.json"], `"id"`), strings.Contains(got["README.md"], "charges only once"))

@@ -45,4 +45,5 @@ app.get("/invoices/:id", async (req, res) => {
   res.json(invoice);
 });
 
-app.listen(Number(process.env.APP_PORT), "127.0.0.1");
+app.listen(Number(process.env.APP_PORT), process.env.APP_HOST ?? "127.0.0.1");
+process.once("SIGTERM", () => process.exit()); // The first process of a container would ignore the signal.

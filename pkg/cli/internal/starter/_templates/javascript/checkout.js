@@ -23,8 +23,10 @@ async function* checkout(ctx, { item, total, trace }) {
   const orderId = ctx.getWorkflowInstanceId();
   if (total > APPROVAL_LIMIT) {
     if (!ctx.isReplaying()) console.log(`Order ${orderId} needs an approval`);
+    ctx.setCustomStatus("waits for the event approval"); // The SDK does not record the name.
     const approval = ctx.waitForExternalEvent("approval");
     const first = yield ctx.whenAny([approval, ctx.createTimer(THREE_DAYS)]);
+    ctx.setCustomStatus("");
     if (first !== approval) return "expired";
   }
 
@@ -51,6 +53,10 @@ async function announce(ctx, { sale, trace }) {
   const { error } = await inTrace(trace, () => dapr.pubsub.publish("pubsub", "sales", sale));
   if (error) throw error; // The SDK does not throw it.
 }
+
+// The SDK logs several lines for each step of a workflow, and has no setting for that.
+const { info } = console;
+console.info = (...args) => String(args[0]).includes("[DurableTask, ") || info(...args);
 
 export const runtime = new WorkflowRuntime()
   .registerWorkflowWithName("Checkout", checkout)

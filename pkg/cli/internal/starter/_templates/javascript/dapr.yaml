@@ -2,21 +2,20 @@ version: 1
 dashboard: true
 common:
   configFilePath: config.yaml
-apps:
-- appID: install              # runs before the apps, and ends
-  appDirPath: .
+steps:                        # run on this machine before the apps
+- name: install
   command: [npm, install, --no-save, --no-audit, --no-fund, --ignore-scripts]
+  watch: [package.json]
+apps:
 - appID: billing
   appDirPath: .
   appPort: 0                  # a free port, which the app reads from APP_PORT
   command: [node, billing.js]
-  dependsOn: {install: completed}
   watch: [.]
-  watchIgnore: [tests]
+  watchIgnore: [tests, "*.md"]
 - appID: orders
   appDirPath: .
   appPort: 0
   command: [node, orders.js]
-  dependsOn: {install: completed}
   watch: [.]
-  watchIgnore: [tests]
+  watchIgnore: [tests, "*.md"]

@@ -41,4 +41,5 @@ app.post("/orders/:id/approve", async (req, res) => {
 });
 
 await runtime.start();
-app.listen(Number(process.env.APP_PORT), "127.0.0.1");
+app.listen(Number(process.env.APP_PORT), process.env.APP_HOST ?? "127.0.0.1");
+process.once("SIGTERM", () => process.exit()); // The first process of a container would ignore the signal.

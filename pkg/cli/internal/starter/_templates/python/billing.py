@@ -41,4 +41,5 @@ def get_invoice(order_id: str) -> Sale:
 
 
 if __name__ == "__main__":
-    uvicorn.run(app, port=int(os.environ["APP_PORT"]), log_level="warning")
+    host = os.environ.get("APP_HOST", "127.0.0.1")
+    uvicorn.run(app, host=host, port=int(os.environ["APP_PORT"]), log_level="warning")

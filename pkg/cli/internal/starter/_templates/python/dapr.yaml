@@ -2,21 +2,20 @@ version: 1
 dashboard: true
 common:
   configFilePath: config.yaml
-apps:
-- appID: install              # runs before the apps, and ends
-  appDirPath: .
+steps:                        # run on this machine before the apps
+- name: install
   command: [python3, install.py]
+  watch: [requirements.txt]
+apps:
 - appID: billing
   appDirPath: .
   appPort: 0                  # a free port, which the app reads from APP_PORT
   command: [.venv/bin/python, -u, billing.py]
-  dependsOn: {install: completed}
   watch: [.]
-  watchIgnore: [tests]
+  watchIgnore: [tests, "*.md"]
 - appID: orders
   appDirPath: .
   appPort: 0
   command: [.venv/bin/python, -u, orders.py]
-  dependsOn: {install: completed}
   watch: [.]
-  watchIgnore: [tests]
+  watchIgnore: [tests, "*.md"]

@@ -2,9 +2,11 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"time"
@@ -33,12 +35,13 @@ func InTrace(ctx context.Context, traceparent string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "traceparent", traceparent)
 }
 
-// Serve serves the routes on the port that "dapr run" has chosen.
+// Serve serves the routes on the port that "dapr run" or "dapr deploy" has chosen.
 func Serve(routes map[string]Handler) error {
 	mux := http.NewServeMux()
 	for pattern, handler := range routes {
 		mux.Handle(pattern, handler)
 	}
-	server := http.Server{Addr: "127.0.0.1:" + os.Getenv("APP_PORT"), Handler: mux, ReadHeaderTimeout: time.Minute}
+	host := cmp.Or(os.Getenv("APP_HOST"), "127.0.0.1")
+	server := http.Server{Addr: net.JoinHostPort(host, os.Getenv("APP_PORT")), Handler: mux, ReadHeaderTimeout: time.Minute}
 	return server.ListenAndServe()
 }
