@@ -464,6 +464,21 @@ func TestWatchdogDeletesNoReplacements(t *testing.T) {
 	require.Equal(t, "replacement", pods.Items[0].Name)
 }
 
+// An injector that is ready may not be reachable yet, so the first replacement can miss its sidecar too.
+func TestWatchdogRetriesWithBackoff(t *testing.T) {
+	w := newWatchdog(nil, options{}, telemetry.Discard())
+	start := time.Now().Truncate(time.Second)
+	created := start.Add(-time.Hour)
+	var deleted []int
+	for second := range 100 {
+		if now := start.Add(time.Duration(second) * time.Second); w.mayReplace("1", created, now) {
+			deleted = append(deleted, second)
+			created = now
+		}
+	}
+	require.Equal(t, []int{0, 11, 32, 73}, deleted)
+}
+
 // "once" means one complete check, so the watchdog waits for the injector first.
 func TestWatchdogWaitsForTheInjector(t *testing.T) {
 	c := startCluster(t, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{

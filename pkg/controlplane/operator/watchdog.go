@@ -22,18 +22,43 @@ type watchdog struct {
 	c   *cluster
 	o   options
 	log *slog.Logger
-	// replaced has the times at which the first pod of a controller was deleted.
-	replaced map[types.UID]time.Time
+	// attempts has the last attempt for each controller.
+	attempts map[types.UID]*attempt
 	// finished says that no further check is wanted, even in a later term of this leader.
 	finished bool
 }
 
-// retryAfter is the time after which the watchdog tries again to give sidecars to a
-// controller's pods.
-const retryAfter = time.Hour
+// attempt is the replacement of a controller's pods. A replacement may miss its sidecar too: for a moment, because the API
+// server does not reach an injector as soon as it is ready, or for good, because the webhook excludes the pod.
+type attempt struct {
+	// began has the precision of a pod's CreationTimestamp.
+	began, retryAt time.Time
+	delays         backoff.Doubling
+}
+
+// The delay before the watchdog deletes a replacement doubles from the first of these values to the second.
+const (
+	firstRetryDelay = 10 * time.Second
+	maxRetryDelay   = time.Hour
+)
+
+// mayReplace reports whether it is time to delete a pod of a controller, and records that.
+func (w *watchdog) mayReplace(owner types.UID, created, now time.Time) bool {
+	a := w.attempts[owner]
+	if a == nil {
+		a = &attempt{delays: backoff.Doubling{First: firstRetryDelay, Longest: maxRetryDelay}}
+		w.attempts[owner] = a
+	}
+	if now.After(a.retryAt) {
+		a.began = now.Truncate(time.Second)
+		a.retryAt = now.Add(a.delays.Next())
+		return true
+	}
+	return created.Before(a.began)
+}
 
 func newWatchdog(c *cluster, o options, log *slog.Logger) *watchdog {
-	return &watchdog{c: c, o: o, log: log, replaced: make(map[types.UID]time.Time), finished: o.watchInterval == 0 && !o.watchOnce}
+	return &watchdog{c: c, o: o, log: log, attempts: make(map[types.UID]*attempt), finished: o.watchInterval == 0 && !o.watchOnce}
 }
 
 // run checks all pods as often as the flags say. It returns when the context ends, or no further check is wanted.
@@ -81,12 +106,7 @@ func (w *watchdog) check(ctx context.Context) (checked bool, err error) {
 			if r, err := inject.Pod(pod, inject.Settings{}); err == nil && !r.Inject {
 				continue // its replacement would get no sidecar either, as on Windows
 			}
-			// A replacement without a sidecar shows that the webhook excludes these pods or that
-			// the injector ignores them. Deleting them again and again would not help.
-			switch first, known := w.replaced[owner.UID]; {
-			case !known, time.Since(first) > retryAfter:
-				w.replaced[owner.UID] = time.Now().Truncate(time.Second) // the precision of CreationTimestamp
-			case !pod.CreationTimestamp.Time.Before(first):
+			if !w.mayReplace(owner.UID, pod.CreationTimestamp.Time, time.Now()) {
 				continue
 			}
 			w.log.Info(fmt.Sprintf("pod %s/%s has no sidecar: deleting it, so that its controller creates a new one", pod.Namespace, pod.Name))
