@@ -32,19 +32,24 @@ func (s sortedKeys) List(_ context.Context, req schedulerapi.ListRequest) (page 
 	return page, nil
 }
 
-func TestOnlyTheirOwnFilterListsDelayedEvents(t *testing.T) {
+func TestPagesHaveTheUsersJobsFirstAndDelayedEventsOnlyByTheirFilter(t *testing.T) {
 	events := []string{"event/shop/bus/t/a", "event/shop/bus/t/b", "event/shop/bus/u/a"}
-	others := []string{"actor/Cart/ann/expire", "workflow/shop/w/timer-0", "workflow/shop/w/timer-1", "app/shop/tidy"}
+	users := []string{"app/shop/tidy", "actor/Cart/ann/expire", "actor/shelf/hat/count", "actor/shelf/hat/refill"}
+	engine := []string{"actor/dapr.internal.ns.shop.sweeper/retention/expire-1", "workflow/shop/w/timer-0", "workflow/shop/w/timer-1"}
 	var admin sortedKeys
-	for _, name := range slices.Concat(others[:1], events, others[1:], []string{"event/web/bus/t/a"}) {
+	for _, name := range slices.Concat(users, events, engine, []string{"event/web/bus/t/a"}) {
 		key, err := ParseName("ns", name)
 		require.NoError(t, err)
 		admin.keys = append(admin.keys, key)
 	}
-	for filter, want := range map[string][]string{All: others, Workflow: others[1:3], "event/shop": events} {
+	slices.SortFunc(admin.keys, func(a, b schedulerapi.Key) int { return strings.Compare(a.String(), b.String()) })
+	for filter, want := range map[string][]string{
+		All: slices.Concat(users, engine), Workflow: engine, "workflow/shop": engine[1:], "actor/shelf": users[2:], "event/shop": events,
+	} {
 		prefixes, err := Prefixes("ns", filter)
 		require.NoError(t, err)
-		for limit := 1; limit <= 5; limit++ {
+		slices.Reverse(prefixes) // as the dashboard does
+		for limit := 1; limit <= 8; limit++ {
 			var names []string
 			for token, more := "", true; more; more = token != "" {
 				var jobs []Job
@@ -55,7 +60,7 @@ func TestOnlyTheirOwnFilterListsDelayedEvents(t *testing.T) {
 					names = append(names, job.Name)
 				}
 			}
-			require.ElementsMatch(t, want, names, "%s in pages of %d", filter, limit)
+			require.Equal(t, want, names, "%s in pages of %d", filter, limit)
 		}
 	}
 }

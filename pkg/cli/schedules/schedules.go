@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -151,38 +149,6 @@ func (s Scheduler) List(ctx context.Context, namespace, kind string) ([]Job, err
 	}
 	slices.SortFunc(jobs, func(a, b Job) int { return cmp.Or(a.Begin.Compare(b.Begin), cmp.Compare(a.Name, b.Name)) })
 	return jobs, nil
-}
-
-// Page returns at most limit jobs with the given Prefixes, in their order and that of the keys. next is "" at the
-// end, or else the token for the following page. Delayed events would bury the rest, so only their own filter lists them.
-func (s Scheduler) Page(ctx context.Context, prefixes []string, token string, limit int) (jobs []Job, next string, err error) {
-	number, after, _ := strings.Cut(token, ":")
-	first, _ := strconv.Atoi(number) // 0 without a token
-	for i := max(first, 0); i < len(prefixes); {
-		if len(jobs) == limit {
-			return jobs, strconv.Itoa(i) + ":" + after, nil
-		}
-		page, err := s.admin.List(ctx, schedulerapi.ListRequest{Prefix: prefixes[i], After: after, Limit: limit - len(jobs)})
-		if err != nil {
-			return nil, "", explain(err)
-		}
-		after = page.Next
-		for _, r := range page.Records {
-			ofType := schedulerapi.Prefix(schedulerapi.Reminder, r.Key.Namespace, r.Key.ActorType)
-			if delayedevent.Is(r.Key) && !strings.HasPrefix(prefixes[i], ofType) {
-				after = delayedevent.AfterType(r.Key)
-				break
-			}
-			jobs = append(jobs, jobOf(r))
-		}
-		switch after {
-		case "":
-			i++
-		case page.Next:
-			return jobs, strconv.Itoa(i) + ":" + after, nil
-		}
-	}
-	return jobs, "", nil
 }
 
 // ErrNotFound is wrapped by the error about a job that does not exist.
