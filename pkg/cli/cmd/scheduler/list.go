@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -20,11 +21,14 @@ func newCmdList(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List jobs and reminders",
-		Long: `List the jobs and reminders of a namespace. BEGIN is the due time or, without one, the
-time of creation. COUNT is the number of completed firings. NEXT is the time of the next
-firing, and WORKFLOW is the workflow that the job starts. When its output is not a
-terminal, "dapr scheduler" omits these two columns, so that existing scripts keep working.
-JSON and YAML also include the number of failed attempts of the next firing.`,
+		Long: `List the jobs and reminders of a namespace: first yours, then delayed events, and then
+the reminders of the workflow engine. BEGIN is the due time or, without one, the time of
+creation. COUNT is the number of completed firings. NEXT is the time of the next firing,
+and WORKFLOW is the workflow that the job starts.
+
+When its output is not a terminal, "dapr scheduler" prints the table of Dapr's CLI: it
+omits these two columns, and sorts all rows by BEGIN. JSON and YAML have that order too,
+and also include the number of failed attempts of the next firing.`,
 		Example: `  dapr scheduler list
   dapr scheduler list --filter actor --output wide
   dapr scheduler list --kubernetes --namespace shop --output json`,
@@ -41,7 +45,11 @@ JSON and YAML also include the number of failed attempts of the next firing.`,
 				if err != nil {
 					return err
 				}
-				return opts.show(output, slices.DeleteFunc(jobs, func(j schedules.Job) bool { return appID != "" && !isOf(appID, j) }))
+				jobs = slices.DeleteFunc(jobs, func(j schedules.Job) bool { return appID != "" && !isOf(appID, j) })
+				if !cmdutil.IsData(output) && !opts.forDaprScripts() {
+					slices.SortStableFunc(jobs, func(a, b schedules.Job) int { return rank(a) - rank(b) })
+				}
+				return opts.show(output, jobs)
 			})
 		},
 	}
@@ -57,6 +65,22 @@ JSON and YAML also include the number of failed attempts of the next firing.`,
 func isOf(appID string, j schedules.Job) bool {
 	kind, rest, _ := strings.Cut(j.Name, "/")
 	return kind != schedules.Actor && strings.HasPrefix(rest, appID+"/")
+}
+
+// rank puts the few jobs that users have scheduled before the many that the sidecar keeps for them.
+func rank(j schedules.Job) int {
+	kind, rest, _ := strings.Cut(j.Name, "/")
+	switch kind {
+	case schedules.App:
+		return 0
+	case schedules.Actor:
+		if !reservedactor.Is(rest) {
+			return 0
+		}
+	case schedules.Event:
+		return 1
+	}
+	return 2
 }
 
 func newCmdGet(opts *options) *cobra.Command {
@@ -88,9 +112,11 @@ func outputFlag(cmd *cobra.Command, output *string) {
 	cmdutil.OutputFlag(cmd, output, "table", "table", "wide", "yaml", "json")
 }
 
+// forDaprScripts reports whether a script for Dapr's CLI may read the table. Those compare whole lines, and count columns.
+func (opts *options) forDaprScripts() bool { return !opts.jobs && !opts.IOStreams.IsStdoutTTY() }
+
 func (opts *options) show(output string, jobs []schedules.Job) error {
-	// Scripts for Dapr's CLI compare whole lines, and count columns.
-	forScripts := !opts.jobs && !opts.IOStreams.IsStdoutTTY()
+	forScripts := opts.forDaprScripts()
 	switch {
 	case cmdutil.IsData(output) && opts.throughSidecars:
 		return cmdutil.WriteData(opts.IOStreams.Out, output, withoutProgress(jobs))
@@ -106,8 +132,8 @@ func (opts *options) show(output string, jobs []schedules.Job) error {
 	case opts.throughSidecars:
 		return definitionTable(jobs).Write(opts.IOStreams.Out)
 	}
-	now := opts.Now()
-	t, next := shortTable(jobs, now), func(at *time.Time) string { return relative(at.Sub(now)) }
+	begin, next := opts.timeFormats()
+	t := shortTable(jobs, begin)
 	if output == "wide" {
 		t, next = wideTable(jobs), timeCell
 	}
@@ -126,10 +152,30 @@ func (opts *options) show(output string, jobs []schedules.Job) error {
 	return t.Write(opts.IOStreams.Out)
 }
 
-func shortTable(jobs []schedules.Job, now time.Time) cmdutil.Table {
+// timeFormats returns the formats of BEGIN and NEXT in the short table. In a pipe, each time is one word, so that scripts
+// can split the rows.
+func (opts *options) timeFormats() (begin, next func(*time.Time) string) {
+	now := opts.Now()
+	signed := func(at *time.Time) string { return relative(at.Sub(now)) }
+	if opts.forDaprScripts() {
+		return signed, signed
+	}
+	if !opts.IOStreams.IsStdoutTTY() {
+		return timeCell, signed
+	}
+	inWords := func(at *time.Time) string {
+		if at.After(now) {
+			return "in " + opts.Remaining(at.Sub(now))
+		}
+		return cmdutil.Age(now.Sub(*at)) + " ago"
+	}
+	return inWords, inWords
+}
+
+func shortTable(jobs []schedules.Job, begin func(*time.Time) string) cmdutil.Table {
 	t := cmdutil.Table{Headers: []string{"NAME", "BEGIN", "COUNT", "LAST TRIGGER"}}
 	for _, j := range jobs {
-		t.Rows = append(t.Rows, []string{j.Name, relative(j.Begin.Sub(now)), cell(&j.Count), timeCell(j.LastTrigger)})
+		t.Rows = append(t.Rows, []string{j.Name, begin(&j.Begin), cell(&j.Count), timeCell(j.LastTrigger)})
 	}
 	return t
 }
