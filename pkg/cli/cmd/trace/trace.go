@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
@@ -40,7 +41,8 @@ func NewCmdTrace(f *cmdutil.Factory) *cobra.Command {
 		Short: "Show the traces of the apps on this machine",
 		Long: `Show the newest traces of the apps on this machine. A trace is what one request has
 caused: calls of other apps, state, events. With an ID, or a prefix of one, show the spans
-of that trace with their durations.
+of that trace with their durations. A terminal shows the dashboard's titles, such as
+"Invoke orders /new". A pipe and JSON get the exported names, such as CallLocal/orders/new.
 
 The sidecars of "dapr run" send traces as spec.tracing of their Configuration says. The
 Configuration that "dapr init" writes sends all traces to port 9411. If nothing listens
@@ -176,6 +178,14 @@ func (opts *traceOptions) noteUntraced(ctx context.Context, l layout.Layout) {
 	}
 }
 
+// nameOf returns the title of a span for a terminal, and otherwise the name for which scripts search.
+func (opts *traceOptions) nameOf(s zipkin.Span) string {
+	if opts.IOStreams.IsStdoutTTY() {
+		return tracetree.Title(s)
+	}
+	return s.Name
+}
+
 func begin(t []zipkin.Span) time.Time { return time.UnixMicro(t[0].Timestamp) }
 
 // columns is the form of a line: time, ID, duration, number of steps, name, apps and error.
@@ -212,7 +222,7 @@ func write(opts *traceOptions, traces [][]zipkin.Span) error {
 			end = max(end, s.Timestamp+s.Duration)
 		}
 		line := printable.Sprintf(columns, begin(t).Local().Format(time.TimeOnly), first.TraceID[:min(8, len(first.TraceID))], duration(end-first.Timestamp),
-			fmt.Sprint(len(t)), printable.Line(first.Name), strings.Join(apps, ", ")+failed)
+			fmt.Sprint(len(t)), printable.Line(opts.nameOf(first)), strings.Join(apps, ", ")+failed)
 		if _, err := io.WriteString(out, line); err != nil {
 			return err
 		}
@@ -245,12 +255,12 @@ func oneRun(ctx context.Context, opts *traceOptions) error {
 	if opts.output == "json" {
 		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, spans)
 	}
-	return writeTree(opts.IOStreams.Out, spans)
+	return writeTree(opts.IOStreams.Out, spans, opts.nameOf)
 }
 
 // writeTree prints each step below the one that caused it. The spans are in the order in which
 // they began.
-func writeTree(out io.Writer, spans []zipkin.Span) error {
+func writeTree(out io.Writer, spans []zipkin.Span, nameOf func(zipkin.Span) string) error {
 	known := make(map[string]bool, len(spans))
 	for _, s := range spans {
 		known[s.ID] = true
@@ -272,7 +282,7 @@ func writeTree(out io.Writer, spans []zipkin.Span) error {
 				failed = "  error: " + message
 			}
 			usage, said := describeCall(s)
-			lines := []string{fmt.Sprintf("%8s  %8s  %s%s  %s%s", "+"+duration(s.Timestamp-spans[0].Timestamp), duration(s.Duration), indent, s.Service(), s.Name, usage+failed)}
+			lines := []string{fmt.Sprintf("%8s  %8s  %s%s  %s%s", "+"+duration(s.Timestamp-spans[0].Timestamp), duration(s.Duration), indent, s.Service(), nameOf(s), usage+failed)}
 			for _, text := range said {
 				lines = append(lines, fmt.Sprintf("%20s%s  | %s", "", indent, text))
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
@@ -24,7 +25,7 @@ func TestTree(t *testing.T) {
 	}
 	spans[3].Tags = map[string]string{zipkin.ErrorTag: "no address"}
 	var out strings.Builder
-	require.NoError(t, writeTree(&out, spans))
+	require.NoError(t, writeTree(&out, spans, tracetree.Title))
 	_, lines, _ := strings.Cut(out.String(), "\n")
 	require.Equal(t, `   BEGIN  DURATION
      +0s      1.5s  web  buy
@@ -42,7 +43,7 @@ func TestACallShowsItsLastMessageAsText(t *testing.T) {
 		"gen_ai.output.messages": `[{"role":"assistant","parts":[{"type":"tool_call","name":"weather","arguments":{"city":"Rome"}}]}]`,
 	}}
 	var out strings.Builder
-	require.NoError(t, writeTree(&out, []zipkin.Span{span}))
+	require.NoError(t, writeTree(&out, []zipkin.Span{span}, tracetree.Title))
 	_, lines, _ := strings.Cut(out.String(), "DURATION\n")
 	require.Equal(t, `     +0s        0s  agent  chat m  (9 tokens in, 3 out)
                       | user: a\x1b[31m\npassword=***
