@@ -13,7 +13,7 @@ import (
 )
 
 // sidecarsVariable sets --sidecars.
-const sidecarsVariable = "DAPR_SIDECARS"
+const sidecarsVariable = addressed.Variable
 
 var (
 	// otherTargets are the flags that choose the sidecars in another way.

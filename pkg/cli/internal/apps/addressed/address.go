@@ -17,6 +17,9 @@ import (
 // Flag names the sidecars.
 const Flag = "sidecars"
 
+// Variable sets Flag.
+const Variable = "DAPR_SIDECARS"
+
 // Supports reports whether a command, such as "state get", works with nothing but the HTTP API of running sidecars.
 // Further words are ignored.
 func Supports(words []string) bool {
