@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
@@ -196,7 +197,7 @@ func (opts *options) onMachine(ctx context.Context) (*grpc.ClientConn, func(), e
 		return nil, nil, err
 	}
 	if !install.Initialised(l) {
-		return nil, nil, errors.New(`the runtime is not installed on this machine: run "dapr init", or use --kubernetes for a cluster`)
+		return nil, nil, opts.noScheduler()
 	}
 	source, err := opts.Source()
 	if err != nil {
@@ -207,6 +208,16 @@ func (opts *options) onMachine(ctx context.Context) (*grpc.ClientConn, func(), e
 		return nil, nil, err
 	}
 	return local.Scheduler(ctx, l, filepath.Join(filepath.Dir(daprd), layout.ExecutableName(layout.ControlPlane)), opts.Env)
+}
+
+// noScheduler explains a machine without the runtime. Installing it would not help a user whose sidecars run elsewhere.
+func (opts *options) noScheduler() error {
+	if opts.Env.Get(addressed.Variable) != "" {
+		return fmt.Errorf(`the sidecars of %s have their own scheduler: "dapr dashboard" shows their jobs and reminders, `+
+			`and this command needs --admin-port on the scheduler's machine`, addressed.Variable)
+	}
+	return errors.New(`the runtime is not installed on this machine: run "dapr init", or use --kubernetes for a cluster; ` +
+		`for sidecars in containers, use "dapr dashboard --sidecars"`)
 }
 
 // useKeys is like use, and checks all names before it connects.

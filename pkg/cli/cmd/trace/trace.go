@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
@@ -152,13 +153,18 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 	}
 }
 
+// tracedElsewhere is the advice for sidecars that "dapr run" has not started.
+const tracedElsewhere = "Sidecars in containers or on other machines send their traces to the collector in spec.tracing of their Configuration"
+
 // noTraces says where traces come from. The line is not a part of JSON output.
 func (opts *traceOptions) noTraces(l layout.Layout) {
 	text := `No traces found. The apps of "dapr run" make them when they call each other, use state or publish events. ` +
 		`A Configuration of your own needs the spec.tracing of ` + l.Config()
 	switch {
+	case opts.Env.Get(addressed.Variable) != "":
+		text = `No traces found on this machine. ` + tracedElsewhere
 	case !install.Initialised(l):
-		text = `No traces found. The runtime is not installed in ` + l.Root + `; run "dapr init"`
+		text = `No traces found. The runtime is not installed in ` + l.Root + `; run "dapr init". ` + tracedElsewhere
 	case opts.query.Failed || opts.query.Longer > 0:
 		text = `No traces found that match. Leave out --errors and --slow to see whether the apps are traced`
 	}
