@@ -60,9 +60,9 @@ func fileRun(ctx context.Context, opts *logsOptions) error {
 		return err
 	}
 	if opts.json != nil {
-		return logs.ShowSeveralLines(ctx, l, ids, opts.logs, opts.json.local)
+		return logs.ShowSeveralLines(ctx, l, ids, opts.logs, opts.printJSON)
 	}
-	return logs.ShowSeveral(ctx, l, opts.IOStreams.Out, ids, opts.logs)
+	return opts.printText(func(w io.Writer) error { return logs.ShowSeveral(ctx, l, w, ids, opts.logs) })
 }
 
 func clusterFileRun(ctx context.Context, opts *logsOptions, ids []string) error {

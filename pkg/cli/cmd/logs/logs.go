@@ -4,6 +4,7 @@ package logs
 import (
 	"cmp"
 	"context"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,8 @@ type logsOptions struct {
 	namespace  string
 	pod        string
 	output     string
+	// source is "app", "sidecar" or allSources.
+	source string
 	// json is nil unless output is "json".
 	json *jsonLog
 }
@@ -31,7 +34,8 @@ func NewCmdLogs(f *cmdutil.Factory) *cobra.Command {
 		Use:   "logs [flags] [APP-ID | RUN-FILE]",
 		Short: "Show the logs of an app and its sidecar",
 		Long: `Show the output of an app and its sidecar from the app's current or last run, in the
-order in which the lines were printed.
+order in which the lines were printed. --source app shows only the app's own lines. On a
+terminal, the sidecar's lines omit the fields that they all have, such as app_id.
 
 With a run file, show the logs of all its apps: first the past lines, and with --follow the
 new ones as they appear, until no app runs. A terminal gets the past lines in the order of
@@ -55,6 +59,9 @@ error), traceID, and the other fields of a structured line.`,
 		Example: `  # Show the whole log
   dapr logs nodeapp
 
+  # Show only what the app has printed
+  dapr logs nodeapp --source app
+
   # Show the last 10 lines, then new lines as they appear
   dapr logs nodeapp --tail 10 --follow
 
@@ -73,6 +80,9 @@ error), traceID, and the other fields of a structured line.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opts.output == "json" {
 				opts.json = &jsonLog{out: f.IOStreams.Out}
+			}
+			if opts.kubernetes && opts.source == "app" {
+				return cmdutil.FlagErrorf(`--kubernetes shows only the logs of sidecars: use "kubectl logs" for those of the app`)
 			}
 			if opts.logs.AppID != "" {
 				args = append(args, opts.logs.AppID)
@@ -99,6 +109,8 @@ error), traceID, and the other fields of a structured line.`,
 	flags.BoolVarP(&opts.logs.Follow, "follow", "f", false, "Show new lines until the app or pod ends, or Ctrl-C is pressed")
 	flags.StringVar(&opts.runFile, "run-file", "", "Show all apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
 	cmdutil.CommandLineOnly(flags, "run-file")
+	cmdutil.EnumVar(cmd, &opts.source, "source", "", allSources, "Show only the lines of this program; --tail counts those of both", allSources, "app", "sidecar")
+	cmdutil.CommandLineOnly(flags, "source")
 	flags.IntVar(&opts.logs.Tail, "tail", -1, "Number of lines to show from the end of the log; -1 shows all")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the log of a sidecar in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "With -k: namespace of the app")
@@ -118,7 +130,7 @@ func logsRun(ctx context.Context, opts *logsOptions) error {
 		return err
 	}
 	if opts.json != nil {
-		return logs.ShowLines(ctx, l, opts.logs, opts.json.local)
+		return logs.ShowLines(ctx, l, opts.logs, opts.printJSON)
 	}
-	return logs.Show(ctx, l, opts.IOStreams.Out, opts.logs)
+	return opts.printText(func(w io.Writer) error { return logs.Show(ctx, l, w, opts.logs) })
 }

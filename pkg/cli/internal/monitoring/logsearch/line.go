@@ -113,6 +113,27 @@ func cutPrefix(line string) (origin, text string) {
 	return "", line
 }
 
+// OriginOf returns "app" or "sidecar" for a line of a log on this machine, or "" if it has no prefix.
+func OriginOf(line string) string {
+	origin, _ := cutPrefix(line)
+	return origin
+}
+
+// Shorten returns a line of a log on this machine with its prefix and its line feed. A sidecar's line keeps its time, its
+// level, its message and the fields in which it differs from others. Other lines stay as they are.
+func Shorten(line string) string {
+	origin, text := cutPrefix(line)
+	m := sidecarLine.FindString(text)
+	if origin != "sidecar" || m == "" {
+		return line
+	}
+	prefix, end := strings.TrimSuffix(line, text), text[len(m):]
+	if at := TimeOf(m); !at.IsZero() {
+		prefix += at.Local().Format("2006-01-02 15:04:05.000 ")
+	}
+	return prefix + shortSidecarLine(m) + end
+}
+
 // shortSidecarLine leaves out the fields that all lines have, which take more room than the message.
 func shortSidecarLine(line string) string {
 	m := sidecarLine.FindStringSubmatch(line)
