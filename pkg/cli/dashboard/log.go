@@ -70,10 +70,10 @@ func (r *request) logTail(filter *logsearch.Filter) int {
 		return -1
 	case filter.Narrows():
 		return maxSearched
-	case one:
+	case one && !filter.HideRoutine:
 		return logsearch.MaxBatch / 5
 	}
-	return logsearch.MaxBatch // else the merged lines would lack some of the busiest app
+	return logsearch.MaxBatch // Fewer would leave gaps in the busiest app, or only routine lines.
 }
 
 // followLog sends the end of the logs and then their new lines, also those of later runs and new apps.

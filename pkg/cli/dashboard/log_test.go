@@ -104,6 +104,48 @@ func TestLevels(t *testing.T) {
 	assert.Equal(t, []string{"TypeError: x", "    at order"}, shown(take(f).Lines))
 }
 
+func TestRoutineLinesAreHiddenUnlessAskedFor(t *testing.T) {
+	ended := func(id, status string) string {
+		return `Workflow Actor '` + id + `': workflow completed with status 'ORCHESTRATION_STATUS_` + status + `' workflowName 'order'`
+	}
+	sidecar := func(text string) string {
+		return fmt.Sprintf(`== DAPR == time="x" level=info msg=%q app_id=shop`, text)
+	}
+	routine := []string{
+		sidecar(ended("a1", "COMPLETED")),
+		sidecar(ended(`a1\'s`, "COMPLETED")),
+		`== DAPR == {"level":"info","msg":"` + ended("a1", "COMPLETED") + `"}`,
+		"== APP == 2026-01-31T12:00:00.000Z INFO [DurableTask, OrchestrationExecutor] a1: Returning 1 action(s)",
+		"== APP == 2026-01-31 12:00:00.000 durabletask-worker INFO: a1: Orchestration completed with status: COMPLETED",
+	}
+	others := []string{
+		sidecar(ended("a1", "FAILED")),
+		sidecar(ended("a1", "TERMINATED")),
+		sidecar(`a firing of the job "a1" is skipped`),
+		"== APP == 2026-01-31T12:00:00.000Z ERROR [DurableTask, Worker] a1: An error occurred",
+		"== APP == INFO " + ended("a1", "COMPLETED"),
+	}
+	s := newTestServer(t, Options{})
+	load := func(query string, lines []string) (logBatch, *request) {
+		r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
+		f, err := newLogFilter(r)
+		require.NoError(t, err)
+		for _, line := range lines {
+			f.Add("shop", time.Unix(1, 0), line)
+		}
+		return take(f), r
+	}
+	batch, r := load("", routine)
+	assert.Empty(t, batch.Lines)
+	assert.Contains(t, s.render("logs-lines", loaded{r, batch}), "all routine")
+	batch, _ = load("", others)
+	assert.Len(t, batch.Lines, len(others))
+	for _, query := range []string{"routine=1", "q=a1", "at=1970-01-01T00:00:01Z"} {
+		batch, _ = load(query, routine)
+		assert.Len(t, batch.Lines, len(routine), query)
+	}
+}
+
 func TestLinksToTraces(t *testing.T) {
 	const id = "4bf92f3577b34da6a3ce929d0e0e4736"
 	for _, text := range []string{"trace_id=" + id, `{"traceId": "` + id + `"}`, "got 00-" + id + "-00f067aa0ba902b7-01"} {

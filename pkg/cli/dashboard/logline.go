@@ -42,6 +42,7 @@ func newLogFilter(r *request) (f *logsearch.Filter, err error) {
 		return nil, &notice{Icon: "logs", Title: "Invalid level in the URL", Text: "Use warn or error."}
 	}
 	if f.Origin, f.Search = r.Get("from"), logsearch.For(r.Get("q")); f.Search == nil {
+		f.HideRoutine = r.Get("routine") == "" // A search for an instance's ID finds its routine lines too.
 		return f, nil
 	}
 	if f.Context, err = strconv.Atoi(r.LogContext()); err != nil || f.Context < 0 || f.Context > maxContext {

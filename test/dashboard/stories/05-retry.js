@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 
-export default async ({ page, home, open, done, check, dapr, start, until, hostile, hostileShown }) => {
+export default async ({ page, home, open, follow, done, check, dapr, start, until, hostile, hostileShown }) => {
   const write = (name, value) => writeFileSync(`${home}/testdata/${name}`, JSON.stringify(value));
   const workflow = { activityRetries: [{ name: "poll", maxAttempts: 3, interval: "1h" }], onFailure: [{ name: "order", action: "stall" }] };
   write("bank-config.yaml", { apiVersion: "dapr.io/v1alpha1", kind: "Configuration", metadata: { name: "bank" }, spec: { workflow } });
@@ -77,5 +77,13 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await status("Completed");
   await page.locator("details.lane", { hasText: "Retried" }).waitFor();
   await page.locator("details.lane", { hasText: "2 attempts" }).waitFor();
+
+  await open("logs?id=bank");
+  const routine = page.locator(".log p", { hasText: /STATUS_COMPLETED|INFO \[DurableTask/ });
+  await page.locator(".log p", { hasText: "STATUS_FAILED" }).first().waitFor();
+  assert.equal(await routine.count(), 0);
+  await follow(page.getByLabel("Routine lines"));
+  await routine.filter({ hasText: "STATUS_COMPLETED" }).first().waitFor();
+  await routine.filter({ hasText: "DurableTask" }).first().waitFor();
   await stop();
 };

@@ -29,6 +29,8 @@ type Batch struct {
 	Lines []Line
 	// Skipped counts the lines before them that did not fit.
 	Skipped int
+	// Routine counts the lines that HideRoutine has left out.
+	Routine int
 	// At is the time that the filter asks for, and Earlier the lines before it.
 	At      time.Time
 	Earlier []Line
@@ -43,6 +45,8 @@ type Filter struct {
 	Origin    string
 	Level     Level
 	InCluster bool
+	// HideRoutine leaves out the lines that each healthy workflow causes.
+	HideRoutine bool
 	// Since, unless it is zero, keeps the lines around that time instead of the last ones.
 	Since time.Time
 	// Mask hides the secrets in all lines. If it is nil, only the credentials in the lines of sidecars are masked.
@@ -52,6 +56,7 @@ type Filter struct {
 	streams map[string]*stream
 	lines   []Line
 	skipped int
+	routine int
 	// read counts all lines, also those that do not match.
 	read int
 }
@@ -95,6 +100,8 @@ func (f *Filter) Add(app string, at time.Time, line string) {
 	l.Time, s.levels[origin] = s.time, l.Level
 	switch {
 	case f.Origin != "" && origin != f.Origin:
+	case f.HideRoutine && l.isRoutine():
+		f.routine++
 	case f.matches(l):
 		lines := slices.Concat(s.before, []Line{l})
 		lines[0].Gap = s.gap && f.Context > 0
@@ -174,8 +181,8 @@ func (f *Filter) Take() Batch {
 	unlock := sync.OnceFunc(f.mu.Unlock)
 	defer unlock() // after a panic, the writers must be able to end
 	moment := f.trim()
-	lines, batch := f.lines, Batch{Skipped: f.skipped, At: f.Since}
-	f.lines, f.skipped = nil, 0
+	lines, batch := f.lines, Batch{Skipped: f.skipped, Routine: f.routine, At: f.Since}
+	f.lines, f.skipped, f.routine = nil, 0, 0
 	unlock()
 	for i := range lines {
 		l := &lines[i]

@@ -44,6 +44,21 @@ var (
 	lineTrace = regexp.MustCompile(`(?i)trace[_.-]?id["':= ]+([0-9a-f]{32})\b|\b00-([0-9a-f]{32})-[0-9a-f]{16}-`)
 )
 
+var (
+	// engineRoutine matches the sidecar's line about a completed workflow, as text or JSON. A quote in the ID has a backslash.
+	engineRoutine = regexp.MustCompile(`(?:^INFO |"msg":")Workflow Actor '(?:[^'\\]|\\+.)*?': workflow completed with status 'ORCHESTRATION_STATUS_COMPLETED'`)
+	// sdkRoutine matches what the workflow workers of JavaScript and Python log for each turn and activity.
+	sdkRoutine = regexp.MustCompile(`^\S+ (?:INFO|DEBUG) \[DurableTask, |^\S+ \S+ durabletask-\w+ (?:INFO|DEBUG): `)
+)
+
+// isRoutine reports whether a line only says that the workflow engine, or its worker in an SDK, has done its usual work.
+func (l Line) isRoutine() bool {
+	if l.Origin == "app" {
+		return sdkRoutine.MatchString(l.Before)
+	}
+	return engineRoutine.MatchString(l.Before)
+}
+
 // levelOf returns the first level that the start of a line names.
 func levelOf(text string) Level {
 	switch levelName(text) {
