@@ -23,7 +23,7 @@ const (
 	maxCachedFaults = 1000
 )
 
-// faultCache remembers the faults of listed instances, because each costs a whole history. Its zero value works.
+// faultCache remembers the faults and the waits of listed instances, because each costs a whole history. Its zero value works.
 type faultCache struct {
 	mu    sync.Mutex
 	known map[faultKey]cachedFault
@@ -37,6 +37,9 @@ type faultKey struct {
 
 type cachedFault struct {
 	fault *workflowfault.Fault
+	// waiting holds until the instance changes, and updated is its Updated at the reading.
+	waiting waitSummary
+	updated time.Time
 	// read says that the history could be read, and due when to read it again.
 	read bool
 	due  time.Time
@@ -65,11 +68,15 @@ func (c *faultCache) put(app *workflows.App, i *instance, f cachedFault) {
 	c.known[faultKeyOf(app, i)] = f
 }
 
-// fill gives each row its Fault, and returns the number of running instances that may be retrying without one.
+// fill gives each row its Fault and Waiting, and returns the number of running instances that may be retrying without one.
 func (c *faultCache) fill(ctx context.Context, app *workflows.App, rows []*instance) (unread int) {
 	c.refresh(ctx, app, rows)
 	for _, i := range rows {
-		if known := c.get(app, i); known.read {
+		known := c.get(app, i)
+		if i.waits() && known.updated.Equal(i.Updated) {
+			i.Waiting = known.waiting
+		}
+		if known.read {
 			i.Fault = known.fault
 			continue
 		}
@@ -86,8 +93,10 @@ func (c *faultCache) refresh(ctx context.Context, app *workflows.App, rows []*in
 	began := time.Now()
 	due := slices.DeleteFunc(slices.Clone(rows), func(i *instance) bool {
 		known := c.get(app, i)
-		isFinal := known.read && i.Status != "RUNNING"
-		return isFinal || known.due.After(began) || !workflowfault.HasDetails(i.Instance)
+		if i.waits() {
+			return known.due.After(began)
+		}
+		return known.read || known.due.After(began) || !workflowfault.HasDetails(i.Instance)
 	})
 	slices.SortStableFunc(due, func(a, b *instance) int { return c.get(app, a).due.Compare(c.get(app, b).due) })
 	var group panics.Group
@@ -108,10 +117,12 @@ func (c *faultCache) read(ctx context.Context, app *workflows.App, i *instance, 
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
-	fault, err := workflowfault.Read(limited, app, i.Instance)
+	explained, fault, err := workflowfault.Explain(limited, app, i.Instance)
 	if ctx.Err() != nil { // The request for the page has ended, and its stream loads the list again.
 		return
 	}
 	pause := min(time.Since(began)*time.Duration(rows*faultsAtOnce), maxFaultPause)
-	c.put(app, i, cachedFault{fault: fault, read: err == nil && limited.Err() == nil, due: time.Now().Add(pause)})
+	c.put(app, i, cachedFault{
+		fault: fault, waiting: summarize(explained), updated: i.Updated, read: err == nil && limited.Err() == nil, due: time.Now().Add(pause),
+	})
 }

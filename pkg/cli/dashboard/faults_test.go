@@ -41,7 +41,7 @@ func TestTheListReadsAFailureOnceAndAdmitsWhatItCannotRead(t *testing.T) {
 	assert.Contains(t, page, ">no postgres://")
 	assert.NotContains(t, page, "swordfish")
 	text := regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, "")
-	for _, want := range []string{"Not yet checked for retries: 1 running instance", "Failed 1 + 1 rerun", "Rerun as again"} {
+	for _, want := range []string{"Not yet checked for waits and retries: 1 running instance", "Failed 1 + 1 rerun", "Rerun as again"} {
 		assert.Contains(t, text, want)
 	}
 }

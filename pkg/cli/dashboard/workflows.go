@@ -55,6 +55,8 @@ type instance struct {
 	now time.Time
 	// Fault is nil if the instance has none.
 	Fault *workflowfault.Fault
+	// Waiting is zero outside the list, and until the list has read the instance.
+	Waiting waitSummary
 }
 
 // Retrying reports whether the instance runs, and repeats a step that has failed.

@@ -52,21 +52,30 @@ func HasDetails(i workflowapi.Instance) bool {
 }
 
 // Read returns the fault in the history of a listed instance, or nil. With an error, it returns OfSummary.
-func Read(ctx context.Context, app *workflows.App, i workflowapi.Instance) (f *Fault, err error) {
-	e := workflowapi.Explanation{Instance: i}
+func Read(ctx context.Context, app *workflows.App, i workflowapi.Instance) (*Fault, error) {
+	_, f, err := Explain(ctx, app, i)
+	return f, err
+}
+
+// Explain is Read, and also returns the explanation that it has used. It reads the history only if HasDetails.
+func Explain(ctx context.Context, app *workflows.App, i workflowapi.Instance) (e workflowapi.Explanation, f *Fault, err error) {
+	e.Instance = i
 	// A failed instance has everything in its history, and its explanation may cost the app a replay.
 	if i.Status != "FAILED" {
 		if e, err = app.Waits(ctx, i.ID); err != nil {
-			return OfSummary(i), err
+			return e, OfSummary(i), err
 		}
+	}
+	if !HasDetails(i) {
+		return e, OfSummary(i), nil
 	}
 	course, err := app.Course(ctx, i.ID)
 	if err != nil {
-		return OfSummary(i), err
+		return e, OfSummary(i), err
 	}
 	course.AddFailures(&e)
 	app.AddCauses(ctx, &e)
-	return Of(e, course), nil
+	return e, Of(e, course), nil
 }
 
 // OfWorkflow returns the error with which an instance has failed or stalled, or nil. It may only wrap a step's error.
