@@ -152,6 +152,9 @@ func (w workflowCourse) CanRerunFromFailure() bool {
 	return w.Status == "FAILED" && w.Parent == "" && w.EventsOf == "" && onlyIDIsRefused
 }
 
+// CanRerun reports whether a new instance can repeat all tasks.
+func (w workflowCourse) CanRerun() bool { return w.Ended() && w.FirstTask != "" && w.Parent == "" }
+
 // Pauses reports whether an activity has a pause that a retry would end.
 func (w workflowCourse) Pauses() bool {
 	return w.Status == "RUNNING" && slices.ContainsFunc(w.Waits, func(one wait) bool { return !one.Attempt.Next.IsZero() && !one.Attempt.Postponed })

@@ -57,6 +57,9 @@ export default async ({ page, home, open, follow, done, check, dapr, start, unti
   await confirm("Give up", "The instance was given up");
   await status("Failed");
   await open("workflow?app=bank&id=failed");
+  await page.locator(".toolbar").getByRole("button", { name: "Retry" }).waitFor();
+  assert.deepEqual(await page.locator("main button:visible", { hasText: /Re(try|run)/ }).allInnerTexts(), ["Retry"]);
+  await page.getByText("Start a new instance instead").click();
   await confirm("Rerun from failure", "started.");
   await status("Completed");
   await open("workflow?app=bank&id=failed");
