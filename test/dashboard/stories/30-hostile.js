@@ -112,6 +112,9 @@ export default async ({ page, home, open, follow, close, done, check, dapr, star
   await status("Running");
   await open("workflow?app=odd&id=first");
   await act("Purge", "The instance was purged", { asks: true });
+  const form = page.locator("summary", { hasText: "Start a workflow" });
+  assert.ok((await form.boundingBox()).y < (await page.getByRole("region", { name: "Instances" }).boundingBox()).y, "the form is above the list");
+  await form.click();
   await page.getByLabel("Name", { exact: true }).fill(hostile);
   await check("workflows-hostile");
   await act("Start", "started.");
