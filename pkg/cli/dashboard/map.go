@@ -57,6 +57,7 @@ func draw(apps []appRow, endpoints []attention.Endpoint, lines map[traffic.Edge]
 	edges := slices.DeleteFunc(slices.SortedFunc(maps.Keys(lines), attention.CompareEdges), func(e traffic.Edge) bool {
 		return focus != "" && e.From != centre && e.To != centre && lines[e].App != focus
 	})
+	edges = slices.DeleteFunc(edges, func(e traffic.Edge) bool { return isPastMistake(e.To, lines[e].Rate, apps) })
 	users := make(map[traffic.Node][]string)
 	for _, e := range edges {
 		users[e.To] = append(users[e.To], lines[e].App)
@@ -101,6 +102,16 @@ func draw(apps []appRow, endpoints []attention.Endpoint, lines map[traffic.Edge]
 		p.Nodes = append(p.Nodes, node)
 	}
 	return p
+}
+
+// isPastMistake reports whether the calls of an unknown app have all failed, and have ended, as after the repair of a
+// misspelled app ID. The sidecar counts them until it restarts.
+func isPastMistake(target traffic.Node, calls traffic.Rate, apps []appRow) bool {
+	neverWorked := calls.Total > 0 && calls.Failed == calls.Total
+	if target.Kind != traffic.KindApp || !neverWorked || calls.Failing {
+		return false
+	}
+	return !slices.ContainsFunc(apps, func(a appRow) bool { return a.ID == target.Name })
 }
 
 // describeNode takes the apps whose edges lead to n.
