@@ -2,7 +2,7 @@
 // dashboard_test.go prepares the folder and the environment.
 //
 //   STORIES=REGEXP   runs only some of them
-//   SHOTS=FOLDER     saves a picture of each checked view, in both themes and at 800 pixels
+//   SHOTS=FOLDER     saves a picture of each checked view, in both themes and at 800 and 390 pixels
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
@@ -13,6 +13,8 @@ import { promisify } from "node:util";
 
 import axe from "axe-core";
 import { chromium } from "playwright-core";
+
+import { phoneFaults } from "./phone.js";
 
 const home = process.env.DAPR_RUNTIME_PATH;
 const patience = 180_000;
@@ -120,9 +122,12 @@ async function run(browser) {
       const { violations } = await page.evaluate((o) => window.axe.run({ exclude: [".log p:nth-child(n+20)"] }, { ...o, resultTypes: ["violations"], preload: false }), options);
       assert.deepEqual(violations.map((v) => `${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), [], `axe, in ${name}, ${colorScheme}`);
     }
-    await page.setViewportSize({ width: 800, height: 900 });
-    await shoot("800");
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= 800), `${name} is wider than 800 pixels`);
+    for (const width of [800, 390]) {
+      await page.setViewportSize({ width, height: 900 });
+      await shoot(width);
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= width, `${name} is wider than ${width} pixels`);
+    }
+    assert.deepEqual(await page.evaluate(phoneFaults), [], `${name} at 390 pixels`);
     await page.setViewportSize({ width: 1440, height: 900 });
     assert.deepEqual(await page.locator("[data-injected], [data-bug]").evaluateAll((all) => all.map((e) => e.outerHTML)), [], name);
     const html = await page.content();

@@ -67,6 +67,12 @@ export default async (tools) => {
     await page.locator(".node:focus").blur();
     await page.locator("h1").hover();
     if (size === 15 || process.env.SHOTS) await check(`map-${size}`);
+    if (size === 5) { // a phone begins with readable names
+      await page.setViewportSize({ width: 390, height: 900 });
+      await open("");
+      assert.deepEqual(await page.evaluate(faults), [], "on a phone");
+      await page.setViewportSize({ width: 1440, height: 900 });
+    }
     await fleet.stop();
   }
 };

@@ -12,12 +12,20 @@ let last;
 /** @type {string | undefined} */
 let chosen;
 
+/** On a phone, the names of a fitted map are too small to read. The width is that of phone.css. */
+let unfit = matchMedia("(max-width: 46rem)").matches;
+
 /** An update of the map removes the positions. They are computed again only if nodes or edges have come or gone. */
 async function place() {
   if (!document.querySelector(".map")) return;
   layout ??= await import("./layout.js"); // once it is there, nothing is painted between an update and this function's end
   const svg = /** @type {SVGSVGElement | null} */ (document.querySelector(".map > svg"));
   if (!svg) return;
+  const fit = /** @type {HTMLInputElement | null} */ (document.querySelector(".fit input"));
+  if (fit && unfit) {
+    fit.checked = false;
+    unfit = false; // the user may turn it on again
+  }
   const [nodes, edges] = [[...svg.querySelectorAll(".node")], [...svg.querySelectorAll(".edge")]];
   const input = {
     nodes: nodes.map((node) => node.id), edges: edges.map(endsOf),
