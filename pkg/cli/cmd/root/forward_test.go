@@ -108,7 +108,7 @@ func TestSchedulerInACluster(t *testing.T) {
 	require.Zero(t, code, errOut)
 	require.Equal(t, "NAME               BEGIN  COUNT\napp/cart/ti\\x1bdy  -1.5h  0\n", out)
 	out, _, _ = p.run("jobs", "-k", "-n", "shop", "-a", "cart")
-	require.Equal(t, "NAME               BEGIN                 COUNT  NEXT\napp/cart/ti\\x1bdy  2026-01-02T01:34:05Z  0      +30.0m\n", out)
+	require.Equal(t, "NAME               BEGIN  COUNT  NEXT\napp/cart/ti\\x1bdy  -1.5h  0      +30.0m\n", out)
 	require.Contains(t, p.types("jobs", "list", "-k", "-n", "shop", "-a", "car"), "ℹ️  No jobs found")
 	p.terminal = true
 	require.Regexp(t, `COUNT +NEXT\n.* 2026-01-02T03:34:05Z\n`, p.types("scheduler", "list", "-k", "-n", "shop", "-o", "wide"))

@@ -157,11 +157,8 @@ func (opts *options) show(output string, jobs []schedules.Job) error {
 func (opts *options) timeFormats() (begin, next func(*time.Time) string) {
 	now := opts.Now()
 	signed := func(at *time.Time) string { return relative(at.Sub(now)) }
-	if opts.forDaprScripts() {
-		return signed, signed
-	}
 	if !opts.IOStreams.IsStdoutTTY() {
-		return timeCell, signed
+		return signed, signed
 	}
 	inWords := func(at *time.Time) string {
 		if at.After(now) {
