@@ -45,6 +45,7 @@ var suites = []suite{
 	{dir: "test/dotnet", second: true, needs: "dotnet", left: "the ASP.NET Core app"},
 	{dir: "test/java", second: true, needs: "java", left: "the Spring Boot app"},
 	{dir: "test/starter", second: true, needs: "starter", race: never, left: "the projects of dapr new"},
+	{dir: "test/dockerfiles", second: true, needs: "docker", race: never, left: "the images of the projects of dapr new"},
 	{dir: "test/production", second: true, needs: "pages", left: "the samples under the production profile"},
 	{dir: "test/released", full: "needs daprd-all", needs: "servers", left: "the released data of pgvector"},
 	{dir: "test/install", second: true, needs: "installers", target: "test-release", left: "the install scripts"},
