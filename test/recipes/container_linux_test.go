@@ -32,17 +32,24 @@ type image struct {
 // A mount has the arguments of the command mount. The source of a bind mount is an absolute path.
 type mount struct{ flags, source, target string }
 
-// runtimeImage unpacks the result of "dapr image save", once for all tests. The file stays until a program changes.
+// runtimeArchive returns the result of "dapr image save". The file stays until a program changes.
+func runtimeArchive(t *testing.T, bin string) string {
+	t.Helper()
+	archive := inRepository(t, ".cache/programs/image.tar")
+	sh(t, newDir(t), `exec 9>"$2.lock"; flock 9
+		for program in "$1"/*; do
+			[ "$2" -nt "$program" ] || HOME=$PWD "$1/dapr" image save --bin-dir "$1" "$2"
+		done`, bin, archive)
+	return archive
+}
+
+// runtimeImage unpacks the runtime's image, once for all tests.
 func runtimeImage(t *testing.T, bin string) image {
 	t.Helper()
 	dir := filepath.Join(os.Getenv(scratchVariable), "image")
 	first := os.Mkdir(dir, 0o755) == nil
 	if first {
-		sh(t, dir, `exec 9>"$2.lock"; flock 9
-			for program in "$1"/*; do
-				[ "$2" -nt "$program" ] || HOME=$PWD "$1/dapr" image save --bin-dir "$1" "$2"
-			done
-			mkdir root; tar xf "$2"`, bin, inRepository(t, ".cache/programs/image.tar"))
+		sh(t, dir, `mkdir root; tar xf "$1"`, runtimeArchive(t, bin))
 	}
 	var manifests []struct {
 		Config string
@@ -58,14 +65,12 @@ func runtimeImage(t *testing.T, bin string) image {
 	return file.Config
 }
 
-// debianImage has this machine's programs, and replaces the images of other projects.
+// debianImage has this machine's programs.
 func debianImage(t *testing.T) image {
 	t.Helper()
 	dir := newDir(t)
 	sh(t, dir, `mkdir -m 1777 tmp; mkdir etc opt root; cp /etc/passwd /etc/group etc; ln -s usr/bin usr/sbin usr/lib usr/lib64 .`)
-	postgres, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
-	path := strings.Join(slices.Concat([]string{"/opt"}, postgres, []string{systemPath}), ":")
-	return image{dir: dir, User: "0:0", Env: []string{"PATH=" + path}, WorkingDir: "/", mounts: []mount{{"--bind -r", "/usr", "/usr"}}}
+	return image{dir: dir, User: "0:0", Env: []string{"PATH=/opt:" + systemPath}, WorkingDir: "/", mounts: []mount{{"--bind -r", "/usr", "/usr"}}}
 }
 
 // A network gives its containers addresses on the bridge, and resolves their names. Only one may be in use at a time.

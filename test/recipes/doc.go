@@ -1,3 +1,3 @@
-// Package recipes tests the runtime image, "dapr run" in a container, and the recipes of docs/guide/servers.md. Linux
-// namespaces replace a container engine, and the tests start and restart services as Compose and systemd would.
+// Package recipes tests the runtime image, "dapr run" in a container, and the recipes of docs/guide/servers.md. The
+// recipe for Compose runs under a Docker engine. The other tests use Linux namespaces, and restart services as systemd would.
 package recipes

@@ -97,13 +97,12 @@ func sh(t *testing.T, dir, script string, args ...string) string {
 	return string(out)
 }
 
-// copySample returns a copy of samples/checkout after "npm install" and "go build".
+// copySample returns a copy of samples/checkout after "npm install".
 func copySample(t *testing.T) string {
 	t.Helper()
 	dir := newDir(t)
 	require.NoError(t, os.CopyFS(dir, os.DirFS(root+"/samples/checkout")))
 	sh(t, dir, `rm -rf node_modules shop/shop.db*; cp -r "$1/." node_modules`, inRepository(t, "test/docs/node_modules"))
-	sh(t, dir, `env "$@" go build -o prices/prices prices/main.go`, programs.Settings()...)
 	return dir
 }
 

@@ -17,9 +17,13 @@ const (
 	patience = 3 * time.Minute
 )
 
+// newClient returns a client in the tests' own network.
+func newClient() *http.Client {
+	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+}
+
 // call calls a sidecar, with POST if there is a body. It must succeed, with a text in its response.
-func call(host, path, body, want string) error {
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+func call(client *http.Client, host, path, body, want string) error {
 	method := http.MethodGet
 	if body != "" {
 		method = http.MethodPost
@@ -34,20 +38,26 @@ func call(host, path, body, want string) error {
 // await repeats a call until it succeeds.
 func await(t *testing.T, host, path, body, want string) {
 	t.Helper()
-	eventually.NoError(t, patience, func() error { return call(host, path, body, want) })
+	eventually.NoError(t, patience, func() error { return call(newClient(), host, path, body, want) })
 }
 
-// A customer orders hats from the shop on port 3500 of this machine, and expects a receipt for each acknowledged order.
+// A customer orders hats from the shop on port 3500 of its client's 127.0.0.1, and expects a receipt for each acknowledged order.
 type customer struct {
-	t *testing.T
+	t      *testing.T
+	client *http.Client
 	// counts has the number of hats in each order. The index is in the order's ID.
 	counts []int
+}
+
+func (c *customer) await(path, body, want string) {
+	c.t.Helper()
+	eventually.NoError(c.t, patience, func() error { return call(c.client, "127.0.0.1", path, body, want) })
 }
 
 func (c *customer) order(count int, query string) (id string) {
 	c.t.Helper()
 	id = fmt.Sprint("order-", len(c.counts))
-	await(c.t, "127.0.0.1", "publish/pubsub/web-orders"+query, fmt.Sprintf(`{"id": %q, "item": "hat", "count": %d}`, id, count), "")
+	c.await("publish/pubsub/web-orders"+query, fmt.Sprintf(`{"id": %q, "item": "hat", "count": %d}`, id, count), "")
 	c.counts = append(c.counts, count)
 	return id
 }
@@ -56,16 +66,16 @@ func (c *customer) order(count int, query string) (id string) {
 func (c *customer) orderMany() (approve func()) {
 	c.t.Helper()
 	id := c.order(50, "")
-	await(c.t, "127.0.0.1", "workflows/dapr/"+id, "", "needs the event approval")
+	c.await("workflows/dapr/"+id, "", "needs the event approval")
 	return func() {
-		await(c.t, "127.0.0.1", "publish/pubsub/web-orders", fmt.Sprintf(`{"id": %q, "approved": true}`, id), "")
+		c.await("publish/pubsub/web-orders", fmt.Sprintf(`{"id": %q, "approved": true}`, id), "")
 	}
 }
 
 func (c *customer) awaitReceipts(from int) {
 	c.t.Helper()
 	for i := from; i < len(c.counts); i++ {
-		await(c.t, "127.0.0.1", fmt.Sprint("invoke/payment/method/receipts/order-", i), "", fmt.Sprintf(`"total": %d,`, 15*c.counts[i]))
+		c.await(fmt.Sprint("invoke/payment/method/receipts/order-", i), "", fmt.Sprintf(`"total": %d,`, 15*c.counts[i]))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
@@ -136,13 +137,14 @@ func (s *server) killAll() {
 func TestSystemd(t *testing.T) {
 	bin := prepare(t)
 	sample := copySample(t)
+	sh(t, sample, `env "$@" go build -o prices/prices prices/main.go`, programs.Settings()...)
 	s := newServer(t)
 	// The dapr of the tests does not contain the other programs, and takes those beside it.
 	sh(t, cmp.Or(*previous, bin), "install dapr daprd controlplane /usr/local/bin")
 	s.follow(sample, "Install")
 	require.Empty(t, sh(t, unitDir, "systemd-analyze verify ./checkout*"))
 
-	c := &customer{t: t}
+	c := &customer{t: t, client: newClient()}
 	c.survives("upgrade", func() {
 		sh(t, bin, "install daprd controlplane /usr/local/bin")
 		s.follow(bin, "Upgrade")
