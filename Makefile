@@ -146,14 +146,14 @@ test-faults: ## cut the networks between hosts, and print when work resumes; FAU
 
 CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -v ./test/kubernetes
 test-walkthrough: build ## run the walkthrough and the upgrade from the previous release, in one cluster (root)
-	@.ci/deps cluster apps previous
+	@.ci/deps cluster apps previous docker
 	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -failfast -timeout 60m -run '^Test(Walkthrough|HighAvailability)$$'
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS   ?= 2
 FIRST_HALF := ^Test(AirGapped|BrokenReplica|HighAvailability|Migration|Operations|Actors|MovingState|Testcontainers)$$
 test-kubernetes: build ## run all tests that need a cluster, in two clusters (root)
-	@.ci/deps cluster apps previous
+	@.ci/deps cluster apps previous docker
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
 
 test-first-cluster:
