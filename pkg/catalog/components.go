@@ -909,7 +909,7 @@ var all = []Component{
 	{Type: "secretstores.local.file", Version: "v1", Title: "Local File Secret Store", Required: []string{
 		"secretsFile",
 	}, Settings: []string{
-		"multiValued", "nestedSeparator", "secretsFile",
+		"multiValued", "nestedSeparator", "optional", "secretsFile",
 	}, AlsoRead: []string{
 		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Settings of secretstores.local.file: secretsFile, nestedSeparator, multiValued.
+// Settings of secretstores.local.file: secretsFile, nestedSeparator, multiValued, optional.
 func TestSettingsOfTheFileStore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "my secrets.json")
 	require.NoError(t, os.WriteFile(path, []byte(`{"db": {"login": {"password": "p@ss word"}}}`), 0o600))
@@ -45,6 +45,24 @@ func TestTheFileStoreFollowsItsFile(t *testing.T) {
 	}
 	require.NoError(t, os.Remove(path))
 	require.Equal(t, "4", read())
+}
+
+func TestAnOptionalFileMayBeMissing(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "secrets.json")
+	require.Error(t, newBlock().open(t, "vault", "secretstores.local.file", map[string]string{"secretsFile": path}))
+	f := newBlock()
+	settings := map[string]string{"secretsFile": path, "optional": "true"}
+	require.NoError(t, f.open(t, "vault", "secretstores.local.file", settings))
+	_, err := f.block.Get(t.Context(), "vault", "a", nil)
+	require.ErrorContains(t, err, "secrets.json is missing")
+
+	require.NoError(t, os.WriteFile(path, []byte(`{"a": "1"}`), 0o600))
+	values, err := f.block.Get(t.Context(), "vault", "a", nil)
+	require.NoError(t, err)
+	require.Equal(t, "1", values["a"])
+
+	require.NoError(t, os.WriteFile(path, []byte(`{"a": `), 0o600))
+	require.ErrorContains(t, newBlock().open(t, "vault", "secretstores.local.file", settings), "is no JSON object")
 }
 
 func TestRefreshIntervals(t *testing.T) {

@@ -5,7 +5,9 @@ package localfile
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"os"
@@ -29,7 +31,7 @@ type store struct {
 	log      *slog.Logger
 
 	mu      sync.Mutex
-	secrets map[string]map[string]string // replaced, never changed
+	secrets map[string]map[string]string // replaced, never changed; nil until an optional file has been read
 	read    os.FileInfo                  // the version of the file that need not be read again, or nil
 	broken  bool
 }
@@ -42,7 +44,14 @@ func (s *store) Init(_ context.Context, m secretstores.Metadata) (err error) {
 	if err := kitmetadata.DecodeMetadata(m.Properties, &s.settings); err != nil {
 		return err
 	}
+	var file struct{ Optional bool }
+	if err := kitmetadata.DecodeMetadata(m.Properties, &file); err != nil {
+		return err
+	}
 	s.secrets, err = secretsfile.Read(s.settings)
+	if file.Optional && errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
 	return err
 }
 
@@ -78,7 +87,11 @@ func (*store) RefreshInterval() time.Duration { return 5 * time.Second }
 
 // GetSecret implements secretstores.SecretStore.
 func (s *store) GetSecret(_ context.Context, req secretstores.GetSecretRequest) (secretstores.GetSecretResponse, error) {
-	keys, found := s.current()[req.Name]
+	secrets := s.current()
+	if secrets == nil {
+		return secretstores.GetSecretResponse{}, errclass.Rejected.Mark(fmt.Errorf("secret %s not found: the file %s is missing or invalid", req.Name, s.settings.SecretsFile))
+	}
+	keys, found := secrets[req.Name]
 	if !found {
 		return secretstores.GetSecretResponse{}, errclass.Rejected.Mark(fmt.Errorf("secret %s not found", req.Name))
 	}
@@ -105,7 +118,7 @@ func (s *store) Features() []secretstores.Feature {
 
 // GetComponentMetadata returns the settings for the catalog.
 func (*store) GetComponentMetadata() metadata.MetadataMap {
-	return metadata.MetadataMap{"secretsFile": {}, "nestedSeparator": {}, "multiValued": {}}
+	return metadata.MetadataMap{"secretsFile": {}, "nestedSeparator": {}, "multiValued": {}, "optional": {}}
 }
 
 // Close implements io.Closer.
