@@ -38,6 +38,8 @@ type Service struct {
 	// Hosts lists the gRPC services that Connect can reach. It is empty for a service of a version
 	// without actors and jobs.
 	Hosts []string `json:"hosts,omitempty"`
+	// DeletesTopics is false for a service of a version without the route DELETE /topics/PREFIX.
+	DeletesTopics bool `json:"deletesTopics,omitempty"`
 }
 
 // Status is the response of the service's API to "GET /status".

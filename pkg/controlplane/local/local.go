@@ -102,7 +102,7 @@ func run(ctx context.Context, p *service.Process, dir string, idle, placementTim
 	}
 	now := localservice.Service{
 		PID: os.Getpid(), API: p.Address.String(), Secret: rand.Text(), Broker: b.address(), BrokerKey: string(seed), Authority: last.Authority,
-		Hosts: []string{localservice.Placement, localservice.Scheduler},
+		Hosts: []string{localservice.Placement, localservice.Scheduler}, DeletesTopics: true,
 	}
 
 	ctx, stop := context.WithCancel(ctx)
@@ -128,6 +128,7 @@ func run(ctx context.Context, p *service.Process, dir string, idle, placementTim
 		return startRedis(localservice.RedisData(dir, port), port, p.Log, l.test.Now)
 	})))
 	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port, p.Log) })))
+	p.Handle("DELETE /topics/{prefix}", l.authorized(now.Secret, b.handleDeleteTopics))
 	ca := authority{ctx: ctx, p: p, dir: dir, description: now, virtualTime: l.test != nil}
 	defer func() {
 		stop()
