@@ -268,7 +268,7 @@ func (opts *options) ownApp(l layout.Layout, apps []runner.RunOptions) (own runn
 		first := apps[0]
 		if own.Config = cmp.Or(own.Config, first.Config); len(own.ResourcesPaths) == 0 {
 			// The resources may name relative paths and variables. The command does not get these: one may lead to a database.
-			own.ResourcesPaths, own.Dir = first.ResourcesPaths, first.Dir
+			own.ResourcesPaths, own.Dir = first.ResourcesPaths, first.ComponentDir()
 			own.Isolation.Env = slices.DeleteFunc(slices.Clone(first.Env), func(entry string) bool {
 				return strings.HasPrefix(entry, "DAPR_") || strings.HasPrefix(entry, "APP_API_TOKEN=")
 			})

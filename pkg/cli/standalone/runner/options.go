@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -39,6 +40,8 @@ type RunOptions struct {
 	Command []string
 	// Dir is the working directory of both programs; empty means that of this process.
 	Dir string
+	// SidecarDir replaces Dir for the sidecar, unless it is empty. Relative paths in components start there.
+	SidecarDir string
 	// Grace is the grace period for each step of the shutdown (see process.DefaultGrace); 0 means the value of
 	// DAPR_GRACE_PERIOD in Env, or else process.DefaultGrace.
 	Grace time.Duration
@@ -231,6 +234,10 @@ func (o *RunOptions) completeGrace() error {
 	o.Grace = grace
 	return nil
 }
+
+// ComponentDir returns the working directory of the sidecar, where the relative paths in components start. It is empty
+// for that of this process.
+func (o *RunOptions) ComponentDir() string { return cmp.Or(o.SidecarDir, o.Dir) }
 
 // completeWatch makes the watched paths absolute, and reads the patterns.
 func (o *RunOptions) completeWatch() error {

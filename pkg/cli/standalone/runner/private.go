@@ -23,7 +23,7 @@ type PrivateSidecar struct {
 // its warnings and errors. Its components may still be opening. The caller must call Stop after a success.
 func StartPrivateSidecar(ctx context.Context, o RunOptions, warn func(format string, args ...any)) (*PrivateSidecar, error) {
 	o = RunOptions{
-		Layout: o.Layout, Daprd: o.Daprd, Watchdog: o.Watchdog, Env: o.Env, Dir: o.Dir, Key: o.Key,
+		Layout: o.Layout, Daprd: o.Daprd, Watchdog: o.Watchdog, Env: o.Env, Dir: o.ComponentDir(), Key: o.Key,
 		AppID: o.AppID, Config: o.Config, ResourcesPaths: o.ResourcesPaths, NoLocalRedis: o.NoLocalRedis,
 		SchedulerHostAddress: o.SchedulerHostAddress, NoScheduler: o.NoScheduler,
 		Isolation: Isolation{Args: o.Isolation.Args}, ListenAddresses: "127.0.0.1", LogLevel: "warn", LogAsJSON: true, noLogs: true,

@@ -338,7 +338,7 @@ func (r *run) launchSidecar(out *logs.Output) error {
 	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
 	cmd.Env = append(cmd.Env, "DAPR_APP_PORT_TAKEN_FILE="+r.supervisor.TakenPortFile(), "DAPR_APP_OWNER_PID="+r.appOwner())
 	cmd.Env = append(cmd.Env, notice.Variable+"="+strconv.FormatBool(r.Adviser != nil))
-	cmd.Dir = r.Dir
+	cmd.Dir = r.ComponentDir()
 	release, err := r.ports.give(cmd)
 	if err != nil {
 		return err

@@ -121,7 +121,7 @@ func secretsPath(app *runner.RunOptions, p resource.NameValuePair) string {
 	if p.Value != nil {
 		path = string(*p.Value)
 	}
-	return pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.Dir}.SecretsFile(path)
+	return pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.ComponentDir()}.SecretsFile(path)
 }
 
 // finishRecording adds what the environment could not record or replay to the response for its owner, and fails a replay

@@ -36,7 +36,7 @@ func (s *secrets) hide(apps []runner.RunOptions, text string) string {
 		for _, app := range apps {
 			public = append(public, app.AppID)
 			env = append(env, app.Env...)
-			dirs = append(dirs, cmp.Or(app.Dir, "."))
+			dirs = append(dirs, cmp.Or(app.Dir, "."), cmp.Or(app.ComponentDir(), "."))
 			resourceDirs = append(resourceDirs, app.ResourcesPaths...)
 		}
 		s.redactor = redact.OfApps(env, distinct(dirs), distinct(resourceDirs), public)

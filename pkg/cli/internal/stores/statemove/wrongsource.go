@@ -55,7 +55,7 @@ func (m *Machine) CheckSource(stores []string) error {
 			continue
 		}
 		for _, relative := range m.relativePaths(c) {
-			path, err := filepath.Abs(filepath.Join(m.run.Dir, relative))
+			path, err := filepath.Abs(filepath.Join(m.run.ComponentDir(), relative))
 			if err != nil {
 				return err
 			}
