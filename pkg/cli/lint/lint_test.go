@@ -102,6 +102,7 @@ func TestRunFile(t *testing.T) {
 		"c.yaml":    component("s", "state.in-memory", "[]", "scopes: [order, orders]\n"),
 	}
 	require.Equal(t, "warning: c.yaml:7: scopes[0]: no run file has an app \"order\"; did you mean orders?\n"+
+		"warning: dapr.yaml: no app loads c.yaml: move it to a directory that resourcesPaths names\n"+
 		"warning: dapr.yaml:5: apps[0].comand: unknown field; did you mean command?\n", check(t, files))
 }
 

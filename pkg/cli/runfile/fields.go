@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,6 +25,7 @@ import (
 type content struct {
 	Version   int    `json:"version"`
 	Name      string `json:"name"`
+	Isolated  bool   `json:"isolated"`
 	Dashboard bool   `json:"dashboard"`
 	Common    shared `json:"common"`
 	Steps     []step `json:"steps"`
@@ -63,6 +65,7 @@ type shared struct {
 type one struct {
 	shared
 	AppID                    string   `json:"appID"`
+	Replica                  bool     `json:"replica"`
 	DependsOn                others   `json:"dependsOn"`
 	Restart                  string   `json:"restart"`
 	Watch                    list     `json:"watch"`
@@ -161,6 +164,30 @@ type reader struct {
 	lookup   func(name string) (string, bool)
 	envFiles map[string]bool // those that were read
 	warnings []*resource.Error
+}
+
+// warn adds a warning that does not fail "dapr lint".
+func (r *reader) warn(file, field, format string, args ...any) {
+	r.warnings = append(r.warnings, &resource.Error{File: file, Field: field, Harmless: true, Message: fmt.Sprintf(format, args...)})
+}
+
+// reference matches ${NAME} and ${NAME:-default} anywhere. It matches $NAME only as a whole value, because passwords have
+// that form too.
+var reference = regexp.MustCompile(`\$\{[A-Za-z_]\w*(\}|:?[-+?=])|^\$[A-Z_][A-Z0-9_]*$`)
+
+// checkEnv checks the field env as it is written, without the variables of envFile. Its messages have no value, which
+// may be a secret.
+func (r *reader) checkEnv(file, field string, env map[string]string, isolated bool) {
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		key := field + ".env." + name
+		switch {
+		case name == "NAMESPACE" && isolated:
+			r.Problem(key, `an isolated project has its own namespace: remove this variable, or "isolated: true"`)
+		case reference.MatchString(env[name]):
+			r.warn(file, key, "env does not expand variables, so the app and its sidecar get the reference as text: "+
+				"move the line to an envFile, or remove it to pass on the variable of the shell")
+		}
+	}
 }
 
 // resolve makes the paths of shared fields absolute.

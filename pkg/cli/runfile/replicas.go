@@ -3,8 +3,6 @@ package runfile
 import (
 	"fmt"
 	"slices"
-
-	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
 // WithoutReplicas returns the first entry of each app ID, and the IDs that have further entries.
@@ -38,9 +36,12 @@ func (r *reader) checkReplicas(file string, apps []App, written []one) {
 			r.Problem(field+"appID", "%q is also the id of apps[%d]: set appID, to the same ID for a replica", app.AppID, first)
 		case app.UnixDomainSocket != "" && sameSockets < i:
 			r.Problem(field+"unixDomainSocket", "apps[%d] has the same sockets: give each replica its own directory", sameSockets)
+		case written[i].Replica || written[first].Replica:
+		case !slices.Equal(app.Command, apps[first].Command):
+			r.Problem(field+"appID", `%q is also the id of apps[%d], which has another command: give this app its own ID, or write "replica: true" if the two share calls, events and state`,
+				app.AppID, first)
 		case app.Dir != apps[first].Dir:
-			r.warnings = append(r.warnings, &resource.Error{File: file, Field: field + "appID", Harmless: true, Message: fmt.Sprintf(
-				"%q is also the id of apps[%d], which has another directory: the two are replicas, and share calls, events and state", app.AppID, first)})
+			r.warn(file, field+"appID", "%q is also the id of apps[%d], which has another directory: the two are replicas, and share calls, events and state", app.AppID, first)
 		}
 	}
 }

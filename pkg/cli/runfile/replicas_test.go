@@ -46,3 +46,13 @@ func TestMistakesOfReplicas(t *testing.T) {
 	require.Len(t, file.Warnings, 1)
 	require.Contains(t, file.Warnings[0].Message, "has another directory")
 }
+
+func TestAnotherCommandMustBeMarkedAsAReplica(t *testing.T) {
+	_, err := readApps(t, "{DIR, appID: a, command: [node, a.js]}, {DIR, appID: a, command: [node, b.js]}")
+	require.ErrorContains(t, err, `apps[1].appID: "a" is also the id of apps[0], which has another command`)
+
+	file, err := readApps(t, "{DIR, appID: a, command: [node, a.js]}, {appDirPath: .., appID: a, replica: true, command: [node, b.js]}")
+	require.NoError(t, err)
+	require.Empty(t, file.Warnings)
+	require.Len(t, file.Apps, 2)
+}

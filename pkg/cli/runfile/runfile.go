@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -30,6 +29,9 @@ type File struct {
 	Path string
 	// Name is the name set in the file, or "".
 	Name string
+	// ProjectDir is the directory of a file with "isolated: true", or "". On this machine, the apps of such a file have
+	// their own namespace, which their Env does not name, and their sidecars run in this directory.
+	ProjectDir string
 	// Apps lists each app after its dependencies, and otherwise in the order of the file. Those with the same ID are
 	// replicas.
 	Apps []App
@@ -93,6 +95,22 @@ func (s Source) file() string {
 	return filepath.Join(s.Path, Name)
 }
 
+// Nearest returns the absolute path of the dapr.yaml or dapr.yml in a directory or in the nearest one above it, or "".
+func Nearest(directory string) string {
+	dir, err := filepath.Abs(directory)
+	for ; err == nil; dir = filepath.Dir(dir) {
+		for _, name := range []string{Name, "dapr.yml"} {
+			if path := filepath.Join(dir, name); exists(path) {
+				return path
+			}
+		}
+		if dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	return ""
+}
+
 // Read reads a run file. The error lists all problems, with their line numbers. In self-hosted mode, check
 // completes and validates the options of each app. For Kubernetes, check is nil.
 func (s Source) Read(check func(*App) error) (*File, error) {
@@ -124,12 +142,18 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		r.Problem("version", `missing: write "version: 1"`)
 	}
 	r.Require("apps", len(content.Apps) > 0)
-	r.resolve("common", dir, &content.Common)
 	file := &File{Path: path, Name: content.Name, Dashboard: content.Dashboard}
+	if content.Isolated {
+		file.ProjectDir = dir
+	}
+	r.checkEnv(name, "common", content.Common.Env, content.Isolated)
+	r.resolve("common", dir, &content.Common)
 	steps := r.steps(dir, content.Steps, content.Common)
 	for i, fields := range content.Apps {
 		field := fmt.Sprintf("apps[%d]", i)
+		r.checkEnv(name, field, fields.Env, content.Isolated)
 		app := r.app(field, dir, fields, content.Common)
+		app.SidecarDir = file.ProjectDir
 		app.Steps = steps
 		if check != nil && app.Dir != "" {
 			r.Add(field, check(&app))
@@ -140,35 +164,13 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	r.distinct(file.Apps, check != nil)
 	r.oneTerminal(file.Apps)
 	r.unusedResources(name, content.Common.ResourcesPaths, file.Apps)
+	forCluster := check == nil && slices.ContainsFunc(file.Apps, func(app App) bool { return app.Image != "" })
+	if path != apps.StandardInput && !forCluster && r.Err() == nil {
+		r.unloadedResources(name, path, content.Common.ResourcesPaths, file.Apps)
+	}
 	file.Apps = r.order(file.Apps)
 	file.Warnings = slices.Concat(r.Warnings(), r.warnings)
 	return file, r.Err()
-}
-
-// unusedResources warns of the common resources paths, and the .dapr/resources of apps, that no app loads. Their author
-// has probably expected an app's own paths to add to them.
-func (r *reader) unusedResources(file string, common []string, all []App) {
-	settled := make(map[string]bool)
-	for _, app := range all {
-		for _, path := range app.ResourcesPaths {
-			settled[path] = true
-		}
-	}
-	check := func(field, path string) {
-		if !settled[path] && len(all) > 0 {
-			settled[path] = true
-			r.warnings = append(r.warnings, &resource.Error{File: file, Field: field, Harmless: true, Message: fmt.Sprintf(
-				"no app loads the resources in %s, because an app's own resources replace them: add the directory to the resourcesPaths of the apps that need it", path)})
-		}
-	}
-	for _, path := range common {
-		check("common", path)
-	}
-	for i, app := range all {
-		if path := filepath.Join(app.Dir, layout.FolderName, "resources"); app.Dir != "" && exists(path) {
-			check(fmt.Sprintf("apps[%d]", i), path)
-		}
-	}
 }
 
 // open returns the absolute path and the text of a run file.

@@ -2,7 +2,6 @@ package testcmd
 
 import (
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -70,26 +69,10 @@ func writeSetup(f *cmdutil.Factory, setup *testsetup.Setup) error {
 		f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Warning, "%s", setup.Todo)
 	}
 	f.Status.Linef(out, cmdutil.Info, "Write a test beside it:%s", printable.Lines(strings.ReplaceAll("\n"+setup.Example, "\n", "\n    ")))
-	if runFile := nearestRunFile(filepath.Dir(setup.Path)); runFile != "" {
+	if runFile := runfile.Nearest(filepath.Dir(setup.Path)); runFile != "" {
 		f.Status.Linef(out, cmdutil.Info, `Run "%s", or the test in your IDE. It starts the apps of %s`, setup.Command, runFile)
 	} else {
 		f.Status.Linef(out, cmdutil.Info, `Run "%s", or the test in your IDE. It starts only a sidecar, until this directory or one above has a %s with your apps`, setup.Command, runfile.Name)
 	}
 	return nil
-}
-
-// nearestRunFile returns the run file that a set-up in the directory finds, or "".
-func nearestRunFile(directory string) string {
-	dir, err := filepath.Abs(directory)
-	for ; err == nil; dir = filepath.Dir(dir) {
-		for _, name := range []string{runfile.Name, "dapr.yml"} {
-			if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-				return filepath.Join(dir, name)
-			}
-		}
-		if dir == filepath.Dir(dir) {
-			break
-		}
-	}
-	return ""
 }
