@@ -56,7 +56,18 @@ const notTyped = "not-typed"
 // environment or the configuration file, it excludes no other namespace, because it may be meant for a cluster.
 func MachineNamespace(cmd *cobra.Command) sidecarapi.Namespace {
 	f := cmd.Flags().Lookup("namespace")
-	return sidecarapi.Namespace{Name: f.Value.String(), Only: Typed(f)}
+	_, inProject := f.Annotations[ofProject]
+	return sidecarapi.Namespace{Name: f.Value.String(), Only: Typed(f) || inProject}
+}
+
+// ofProject is the annotation of the flag that SetProjectNamespace has set.
+const ofProject = "of-project"
+
+// SetProjectNamespace sets the flag --namespace to that of a project. MachineNamespace then excludes the others, in which
+// another project may have apps with the same IDs.
+func SetProjectNamespace(cmd *cobra.Command, namespace string) {
+	_ = cmd.Flags().Lookup("namespace").Value.Set(namespace)   // The flag takes any text.
+	_ = cmd.Flags().SetAnnotation("namespace", ofProject, nil) // It fails only for a flag that is not defined.
 }
 
 // Typed reports whether the command line gives a flag, rather than the environment or the configuration file.

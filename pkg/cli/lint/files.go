@@ -160,7 +160,7 @@ func (c *checker) readRunFile(f *file) {
 	c.result.Mistakes = append(c.result.Mistakes, run.Warnings...)
 	for _, app := range run.Apps {
 		c.apps = append(c.apps, app.AppID)
-		use := use{app: app.AppID, dir: app.Dir}
+		use := use{app: app.AppID, dir: app.ComponentDir(), inProject: run.ProjectDir != ""}
 		for _, directory := range app.ResourcesPaths {
 			use.dirs = append(use.dirs, realPath(directory))
 			if directory = short(directory); !slices.Contains(c.resourcesPaths, directory) {

@@ -111,8 +111,10 @@ type checker struct {
 type use struct {
 	app string
 	// dir is the working directory of the sidecar.
-	dir  string
-	dirs []string
+	dir string
+	// inProject says that dir is the directory of an isolated run file.
+	inProject bool
+	dirs      []string
 	// config is the real path of the Configuration, or empty.
 	config string
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -60,9 +61,11 @@ func (c *checker) checkPath(r resource.Resource, field, typ, name, value string)
 			c.warning(h, field, "%s", warning)
 		}
 		for _, path := range pathsetting.In(typ, name, resolved) {
-			if problem := pathProblem(path, u, h.Source.File); problem != "" {
+			isSecretsFile := strings.EqualFold(typ, "secretstores.local.file")
+			mayBeMissing := isSecretsFile && isOptional(component)
+			if problem := pathProblem(path, u, h.Source.File); problem != "" && !mayBeMissing {
 				c.warning(h, field, "%s: %s", name, problem)
-			} else if strings.EqualFold(typ, "secretstores.local.file") {
+			} else if isSecretsFile {
 				c.secretsOf(component, short(u.dir))
 			}
 		}
@@ -88,6 +91,9 @@ func pathProblem(p pathsetting.Path, u use, file string) string {
 		path = filepath.Dir(path)
 	}
 	if p.Need == pathsetting.Nothing || path == "" || hasTemplate.MatchString(path) {
+		return ""
+	}
+	if u.inProject && filepath.Join(u.dir, path) == project.DataDir(u.dir) { // "dapr run" creates it
 		return ""
 	}
 	full := path
@@ -119,7 +125,10 @@ func pathHint(path string, u use, file string) string {
 		return "; a sidecar expands only ~/, and no variables, so write the whole path"
 	}
 	hint := `; the path is relative to the directory in which "dapr run" starts`
-	if u.app != "" {
+	switch {
+	case u.inProject:
+		hint = "; the path is relative to the directory of the run file"
+	case u.app != "":
 		hint = "; the path is relative to the directory of the app " + u.app
 	}
 	for _, base := range []string{filepath.Dir(file), filepath.Join(filepath.Dir(file), ".."), "."} {

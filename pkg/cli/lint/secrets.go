@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	kitstrings "github.com/dapr/kit/strings"
+
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
 )
@@ -15,17 +17,24 @@ type secretsFile struct {
 	separator string
 }
 
-func readSecrets(store *resource.Component) (*secretsFile, error) {
-	setting := func(name string) string {
-		for _, p := range store.Spec.Metadata {
-			if strings.EqualFold(p.Name, name) && p.Value != nil {
-				return string(*p.Value)
-			}
+// settingOf returns the value of a component's setting, or "".
+func settingOf(component *resource.Component, name string) string {
+	for _, p := range component.Spec.Metadata {
+		if strings.EqualFold(p.Name, name) && p.Value != nil {
+			return string(*p.Value)
 		}
-		return ""
 	}
-	separator := cmp.Or(setting("nestedSeparator"), ":")
-	secrets, err := secretsfile.Read(secretsfile.Settings{SecretsFile: setting("secretsFile"), NestedSeparator: separator})
+	return ""
+}
+
+// isOptional reports whether a secret store of the type local.file starts without its file.
+func isOptional(store *resource.Component) bool {
+	return kitstrings.IsTruthy(settingOf(store, "optional"))
+}
+
+func readSecrets(store *resource.Component) (*secretsFile, error) {
+	separator := cmp.Or(settingOf(store, "nestedSeparator"), ":")
+	secrets, err := secretsfile.Read(secretsfile.Settings{SecretsFile: settingOf(store, "secretsFile"), NestedSeparator: separator})
 	return &secretsFile{secrets, separator}, err
 }
 

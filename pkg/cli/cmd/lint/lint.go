@@ -48,8 +48,8 @@ connects or creates a file. This leaves out values from secrets and variables, a
 drivers that check their settings only while they connect.
 
 It warns of files and directories that a component needs and would not find. A relative
-path is resolved against the directory of each app of a run file, or else against the
-current directory.
+path is resolved against the directory of each app of a run file, against that of an
+isolated run file itself, or else against the current directory.
 
 For a component that is meant for a cluster, it warns instead if the data would stay in a
 pod. That applies to all files with --kubernetes, and otherwise to those beside a workload

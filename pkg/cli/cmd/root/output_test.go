@@ -33,7 +33,7 @@ const (
 // withoutJSON has the reason for each command that does not take -o json as a format.
 var withoutJSON = map[string]string{
 	"init": onlyProgress, "uninstall": onlyProgress, "upgrade": onlyProgress, "migrate": onlyProgress, "dashboard": onlyProgress,
-	"mtls renew-certificate": onlyProgress, "scheduler recover": onlyProgress, "new": onlyProgress,
+	"mtls renew-certificate": onlyProgress, "scheduler recover": onlyProgress, "new": onlyProgress, "reset": onlyProgress,
 	"mtls export": otherOutput, "scheduler export": otherOutput, "state export": otherOutput, "workflow terminate": otherOutput,
 	"search export": otherOutput, "vector export": otherOutput, "binarystore export": otherOutput, "backup": otherOutput, "binarystore get": ownFormat,
 	"run": ownFormat, "test init": ownFormat, "mcp": ownFormat, "annotate": ownFormat, "inject": ownFormat,

@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/mcp"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/migrate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/newcmd"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/reset"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/storecmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/invoke"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/lint"
@@ -94,7 +95,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 				return err
 			}
 			followContext(cmd, args, f)
-			return nil
+			return followProject(cmd, args, f)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if showVersion {
@@ -138,6 +139,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		actor.NewCmdActor(f),
 		workflow.NewCmdWorkflow(f),
 		withList(scheduler.NewCmdJobs(f)),
+		reset.NewCmdReset(f),
 	)
 	testCmd := withJSONErrors(testcmd.NewCmdTest(f), "advance", "calls", "configure", "events", "fault", "mock", "quiet", "received", "reset", "trigger")
 	addGroup(cmd, "Test and find problems", testCmd, lint.NewCmdLint(f), doctor.NewCmdDoctor(f))

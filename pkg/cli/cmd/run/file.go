@@ -68,6 +68,9 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 	if err := opts.prepare(ctx); err != nil {
 		return err
 	}
+	if err := opts.isolate(file); err != nil {
+		return err
+	}
 	f := runner.RunFile{Path: file.Path, Name: file.Name, Partial: len(opts.only) > 0}
 	for _, app := range file.Apps {
 		o := app.RunOptions

@@ -327,6 +327,9 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	if err := opts.prepare(ctx); err != nil {
 		return err
 	}
+	if err := opts.joinProject(); err != nil {
+		return err
+	}
 	opts.hintAtRunFile()
 	streams := opts.singleStreams()
 	streams.Adviser = new(digest.Digest)

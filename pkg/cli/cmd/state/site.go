@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
@@ -160,10 +161,20 @@ func (opts *transferOptions) readRunFile(path string) (runner.RunOptions, error)
 	}
 	var ids []string
 	for _, app := range file.Apps {
-		if app.AppID == opts.scope.AppID {
+		if app.AppID != opts.scope.AppID {
+			ids = append(ids, app.AppID)
+			continue
+		}
+		if file.ProjectDir == "" {
 			return app.RunOptions, nil
 		}
-		ids = append(ids, app.AppID)
+		l, err := opts.Layout()
+		if err != nil {
+			return app.RunOptions, err
+		}
+		p, err := project.Open(l, file.ProjectDir, file.Name)
+		app.Env = append(app.Env, p.Variable())
+		return app.RunOptions, err
 	}
 	return runner.RunOptions{}, fmt.Errorf("the run file has no app %q; it has %s", opts.scope.AppID, strings.Join(ids, ", "))
 }

@@ -72,6 +72,9 @@ the kubeconfig's context.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.appIDs, opts.namespace = args, cmdutil.MachineNamespace(cmd)
+			if opts.all { // The project of the working directory does not limit it.
+				opts.namespace.Only = cmdutil.Typed(cmd.Flag("namespace"))
+			}
 			if cmd.Flags().Changed("namespace") {
 				opts.clusterNamespace = opts.namespace.Name
 			}

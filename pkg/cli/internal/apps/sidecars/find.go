@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
@@ -93,9 +94,14 @@ func (f Finder) Find(ctx context.Context, namespace, appID string) (Set, error) 
 	if len(running) == 0 {
 		return nil, errors.New(`no app runs on this machine: start one with "dapr run", or use --kubernetes for a cluster`)
 	}
+	var namespaces []string
+	for _, i := range running {
+		namespaces = append(namespaces, cmp.Or(i.Namespace, "default"))
+	}
+	slices.Sort(namespaces)
 	running = slices.DeleteFunc(running, func(i instances.Instance) bool { return cmp.Or(i.Namespace, "default") != namespace })
 	if len(running) == 0 {
-		return nil, fmt.Errorf("no app on this machine runs in the namespace %s; give another with --namespace", namespace)
+		return nil, fmt.Errorf("no app on this machine runs in the namespace %s; give another with --namespace: %s", namespace, strings.Join(slices.Compact(namespaces), ", "))
 	}
 	if appID != "" {
 		running, err = sidecarapi.Namespace{Name: namespace}.Choose(running, appID)

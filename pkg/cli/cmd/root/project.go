@@ -1,0 +1,49 @@
+package root
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+)
+
+// followProject sets --namespace, unless it is typed, to that of the project in the working directory. Elsewhere it
+// chooses a running project, if nothing else can be meant.
+func followProject(cmd *cobra.Command, args []string, f *cmdutil.Factory) error {
+	flag := cmd.Flags().Lookup("namespace")
+	usesDefault := flag != nil && !cmdutil.Typed(flag) && flag.DefValue == "default"
+	onMachine := flagText(cmd, "kubernetes") != "true" && f.Addresses == nil
+	if !usesDefault || !onMachine || flagText(cmd, "run-file") != "" {
+		return nil
+	}
+	l, err := f.Layout()
+	if err != nil || isTestEnvironment(l) {
+		return nil //nolint:nilerr // A command that needs the runtime directory reports it.
+	}
+	p, found, err := project.Enclosing(l, ".")
+	if err != nil {
+		return &cmdutil.ExitError{Code: exitFailure, Err: err}
+	}
+	if found {
+		cmdutil.SetProjectNamespace(cmd, p.Namespace)
+		return nil
+	}
+	appID := namedApp(cmd, args)
+	if cmd.Name() == "delete-all" && appID == "" {
+		return nil // A script that cleans up after the stopped apps of default must not empty a project.
+	}
+	active, _ := project.ActiveApps(l) // A command that needs the registry reports it.
+	return flag.Value.Set(project.Meant(active, flag.Value.String(), appID))
+}
+
+// isTestEnvironment reports whether a runtime directory is one of "dapr test". Its apps share nothing with others, so
+// they do not run in their project's namespace.
+func isTestEnvironment(l layout.Layout) bool {
+	return strings.HasPrefix(filepath.Base(filepath.Dir(l.Root)), testclock.RunPrefix) || layout.Exists(keptapp.Folder(l.Root))
+}
