@@ -57,7 +57,7 @@ func TestFiles(t *testing.T) {
 			for path, text := range want[language] {
 				assert.Contains(t, got[path], text, path)
 			}
-			assert.Contains(t, got[".gitignore"], ".dapr/\n")
+			assert.Contains(t, got["dapr.yaml"], "\nname: my-store\nisolated: true ")
 			assert.Contains(t, got["config.yaml"], "name: my-store\n")
 			assert.Regexp(t, `\nUSER [1-9]\d*(:\d+)?\n`, got["Dockerfile"])
 			assert.Contains(t, got[".dockerignore"], "secrets.json\n")

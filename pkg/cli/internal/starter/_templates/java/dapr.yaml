@@ -1,7 +1,10 @@
 version: 1
+name: shop
+isolated: true                # on this machine, the project has its own data
 dashboard: true
 common:
   configFilePath: config.yaml
+  resourcesPaths: [resources]
   env:
     SPRING_MAIN_BANNERMODE: "off"
     SPRING_MVC_PROBLEMDETAILS_ENABLED: "true"

@@ -1,7 +1,10 @@
 version: 1
+name: shop
+isolated: true                # on this machine, the project has its own data
 dashboard: true
 common:
   configFilePath: config.yaml
+  resourcesPaths: [resources]
 steps:                        # run on this machine before the apps
 - name: install
   command: [npm, install, --no-save, --no-audit, --no-fund, --ignore-scripts]
