@@ -29,14 +29,15 @@ type Supervisor struct {
 
 // NewSupervisor returns the supervisor of a run in the session.
 func NewSupervisor(f Footprint, s *Session) (*Supervisor, error) {
-	return &Supervisor{footprint: f, session: s}, s.tell(f)
+	s.tell(f)
+	return &Supervisor{footprint: f, session: s}, nil
 }
 
 // Close tells the watchdog to forget the run. The system may give the numbers of its processes
 // to others.
 func (s *Supervisor) Close() error {
 	s.footprint.Ended = true
-	_ = s.session.tell(s.footprint) // a watchdog that has ended knows nothing any more
+	s.session.tell(s.footprint)
 	return nil
 }
 
@@ -54,7 +55,7 @@ func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
 	} else {
 		s.footprint.Sidecar = cmd.Process.Pid
 	}
-	_ = s.session.tell(s.footprint) // the run continues without a watchdog
+	s.session.tell(s.footprint)
 	return nil
 }
 

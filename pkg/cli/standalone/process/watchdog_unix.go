@@ -26,12 +26,18 @@ const watchdogBuffer = 256 << 10
 
 // Session is what all runs of this process share: a second process, the watchdog, which ends
 // the runs if this process is killed. The session sends messages to the watchdog through a
-// socket. The end of the socket tells the watchdog that this process has ended.
+// socket. The end of the socket tells the watchdog that this process has ended. A watchdog that has died is replaced
+// when the next message is due.
 type Session struct {
+	command, env []string
+
+	// mu keeps the parts of a message together, and protects the fields below.
+	mu       sync.Mutex
 	watchdog *exec.Cmd
-	// sending keeps the parts of a message together.
-	sending sync.Mutex
-	socket  *net.UnixConn
+	socket   *net.UnixConn
+	// runs and outputs are what the watchdog has been told, by their IDs. If it dies, its successor gets them.
+	runs    map[string]Footprint
+	outputs map[string]*os.File
 }
 
 // message is what the watchdog reads, as JSON: a footprint, or the start or the end of a program's output.
@@ -46,22 +52,32 @@ type message struct {
 // NewSession starts the watchdog with the given command. It does not wait until the watchdog
 // reads from the socket.
 func NewSession(watchdog, env []string) (*Session, error) {
-	ours, theirs, err := socketPair()
-	if err != nil {
-		return nil, fmt.Errorf("make a socket for the watchdog: %w", err)
-	}
-	defer theirs.Close()
 	// Without a marker, the watchdog belongs to no run and is not ended with it.
 	_, env = TakeMarker(env)
-	cmd := exec.Command(watchdog[0], watchdog[1:]...)
-	cmd.Env = env
+	s := &Session{command: watchdog, env: env, runs: make(map[string]Footprint), outputs: make(map[string]*os.File)}
+	if err := s.startWatchdog(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Session) startWatchdog() error {
+	ours, theirs, err := socketPair()
+	if err != nil {
+		return fmt.Errorf("make a socket for the watchdog: %w", err)
+	}
+	defer theirs.Close()
+	cmd := exec.Command(s.command[0], s.command[1:]...)
+	cmd.Env = s.env
 	cmd.Stdin = theirs
 	cmd.Dir = "/" // the user may want to delete or unmount the current directory
 	cmd.SysProcAttr = OwnSession()
 	if err := cmd.Start(); err != nil {
-		return nil, errors.Join(fmt.Errorf("start the watchdog: %w", err), ours.Close())
+		return errors.Join(fmt.Errorf("start the watchdog: %w", err), ours.Close())
 	}
-	return &Session{watchdog: cmd, socket: ours}, nil
+	s.watchdog = cmd
+	s.socket = ours
+	return nil
 }
 
 func socketPair() (*net.UnixConn, *os.File, error) {
@@ -89,22 +105,56 @@ func socketPair() (*net.UnixConn, *os.File, error) {
 }
 
 // tell sends a footprint to the watchdog.
-func (s *Session) tell(f Footprint) error {
-	if err := s.send(message{Footprint: &f}, nil); err != nil {
-		return fmt.Errorf("tell the watchdog: %w", err)
+func (s *Session) tell(f Footprint) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.runs[f.Run] = f
+	if f.Ended {
+		delete(s.runs, f.Run)
 	}
-	return nil
+	s.replaceAfter(s.send(message{Footprint: &f}, nil))
 }
 
 // keepOpen gives the watchdog a copy of the reading end of a program's output, until release is called. Otherwise each
 // write of the program would fail once this process is killed, and with it the work that the program is finishing.
-// Errors are ignored, because the run continues without a watchdog.
 func (s *Session) keepOpen(output *os.File) (release func()) {
 	id := uuid.NewString()
-	if raw, err := output.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = s.send(message{Keep: id}, syscall.UnixRights(int(fd))) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outputs[id] = output
+	s.replaceAfter(s.sendOutput(id, output))
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.outputs, id)
+		s.replaceAfter(s.send(message{Release: id}, nil))
 	}
-	return func() { _ = s.send(message{Release: id}, nil) }
+}
+
+// replaceAfter starts a new watchdog if a message could not be sent, and tells it all runs and outputs. If that fails
+// too, the runs continue without a watchdog, and the next message tries again.
+func (s *Session) replaceAfter(sendErr error) {
+	if sendErr == nil || s.command == nil {
+		return
+	}
+	_ = s.endWatchdog() // it has died already
+	if s.startWatchdog() != nil {
+		return
+	}
+	for _, f := range s.runs {
+		_ = s.send(message{Footprint: &f}, nil)
+	}
+	for id, output := range s.outputs {
+		_ = s.sendOutput(id, output)
+	}
+}
+
+// sendOutput sends nothing for an output that is closed.
+func (s *Session) sendOutput(id string, output *os.File) (sendErr error) {
+	if raw, err := output.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { sendErr = s.send(message{Keep: id}, syscall.UnixRights(int(fd))) })
+	}
+	return sendErr
 }
 
 func (s *Session) send(m message, rights []byte) error {
@@ -112,8 +162,6 @@ func (s *Session) send(m message, rights []byte) error {
 	if err != nil {
 		return err
 	}
-	s.sending.Lock()
-	defer s.sending.Unlock()
 	n, _, err := s.socket.WriteMsgUnix(text, rights, nil)
 	if err == nil && n < len(text) {
 		_, err = s.socket.Write(text[n:])
@@ -121,13 +169,25 @@ func (s *Session) send(m message, rights []byte) error {
 	return err
 }
 
-// Close ends the watchdog. It kills it, because the watchdog may still be starting.
+// Close ends the watchdog.
 func (s *Session) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.command = nil // the late end of an output must not start another
+	return s.endWatchdog()
+}
+
+// endWatchdog kills the watchdog, because it may still be starting.
+func (s *Session) endWatchdog() error {
+	if s.watchdog == nil {
+		return nil
+	}
 	err := s.watchdog.Process.Kill()
 	if errors.Is(err, os.ErrProcessDone) {
 		err = nil
 	}
 	_ = s.watchdog.Wait() // killed, as it should be
+	s.watchdog = nil
 	return errors.Join(err, s.socket.Close())
 }
 
