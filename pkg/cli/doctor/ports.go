@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
@@ -94,11 +95,7 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		if len(bad) == 0 {
 			bad = m.ready(ctx, i)
 		}
-		if code, exited := i.AppExitCode(); exited {
-			bad = append(bad, appExited(i.AppID, code))
-		} else if i.AppPort > 0 {
-			bad = append(bad, m.appListens(ctx, i)...)
-		}
+		bad = append(bad, m.checkApp(ctx, i)...)
 		if len(bad) == 0 {
 			bad = append(bad, okay("the sidecar of %s (process %d) is ready", i.AppID, i.PID))
 		}
@@ -107,14 +104,36 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 	return found, nil
 }
 
-// appListens returns a finding if an app does not listen on its port.
-func (m *Machine) appListens(ctx context.Context, i instances.Instance) []Finding {
-	err := m.connect(ctx, onLoopback(i.AppPort))
-	if err == nil {
+// checkApp returns a finding if an app has exited, or does not listen on its port.
+func (m *Machine) checkApp(ctx context.Context, i instances.Instance) []Finding {
+	var err error
+	if i.AppPort > 0 {
+		err = m.connect(ctx, onLoopback(i.AppPort))
+	}
+	i = m.reread(i) // a restart may have begun since the registry was read
+	history := apphistory.Of(i)
+	code, exited := i.AppExitCode()
+	switch {
+	case exited && history.IsStarting(m.Now()):
+		return []Finding{info("the app %s exited with code %d, and starts again", i.AppID, code)}
+	case exited:
+		return []Finding{appExited(i.AppID, code)}
+	case err == nil:
 		return nil
+	case history.InTime(m.Now()):
+		return []Finding{info("the app %s does not listen on port %d yet, because it is starting", i.AppID, i.AppPort)}
 	}
 	return []Finding{because(err, warn("the app %s does not listen on port %d", i.AppID, i.AppPort)).WithEffect("calls to it fail, and its workflows wait after each start").
 		WithFix("make the app listen there, give its real port with \"dapr run --app-id %s --app-port PORT\", or remove that flag if it never listens", i.AppID)}
+}
+
+// reread returns the current entry of a sidecar, or the given one if it has ended.
+func (m *Machine) reread(i instances.Instance) instances.Instance {
+	running, _ := m.alive() // the caller has just read them
+	if at := slices.IndexFunc(running, func(other instances.Instance) bool { return other.PID == i.PID }); at >= 0 {
+		return running[at]
+	}
+	return i
 }
 
 // appExited returns the finding for an app that waits for its next start.

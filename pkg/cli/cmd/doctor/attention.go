@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
 const (
@@ -24,6 +23,8 @@ const (
 	appsCheck = "apps"
 	// startPoll is the pause between two checks of self-hosted apps that are starting.
 	startPoll = time.Second
+	// startWait limits the wait for them. A build gives an app more time than that.
+	startWait = 2 * time.Minute
 	// attentionTimeout limits the time for the apps of all namespaces.
 	attentionTimeout = 30 * time.Second
 )
@@ -82,7 +83,11 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 		}
 		if app.Down {
 			logs := attention.Place{View: "logs", Query: []string{"id", app.ID}}
-			f := findingOf(attention.Item{Title: "the app " + app.ID + " has no ready replica", Text: whyDown(app), Place: logs}, src)
+			title := "the app " + app.ID + " has no ready replica"
+			if app.Loops() {
+				title = "the app " + app.ID + " is in a crash loop"
+			}
+			f := findingOf(attention.Item{Title: title, Text: whyDown(app), Place: logs}, src)
 			f.Check, f.Level = appsCheck, doctor.Error
 			found = append(found, f)
 		}
@@ -110,7 +115,7 @@ func startingApps(found []doctor.Finding) (apps []string) {
 // awaitStarts repeats check until each app that is starting is ready, or has used up its time. A gate runs in just those
 // seconds, and would otherwise pass an app that never becomes ready.
 func awaitStarts(ctx context.Context, check func(context.Context) []doctor.Finding) (found []doctor.Finding) {
-	deadline := time.Now().Add(symptom.Patience)
+	deadline := time.Now().Add(startWait)
 	for backoff.Sleep(ctx, startPoll) {
 		isLast := time.Now().After(deadline)
 		found = check(ctx)

@@ -22,7 +22,7 @@ func TestTheVerdictWaitsForASelfHostedApp(t *testing.T) {
 	}{
 		"it becomes ready":    {startsFor: 3 * time.Second, waits: 3 * time.Second},
 		"it never listens":    {startsFor: symptom.Patience, waits: symptom.Patience, then: attention.App{Down: true}, want: doctor.Summary{Errors: 1}},
-		"it keeps restarting": {startsFor: time.Hour, waits: symptom.Patience + startPoll, want: doctor.Summary{Infos: 1}},
+		"it keeps restarting": {startsFor: time.Hour, waits: startWait + startPoll, want: doctor.Summary{Infos: 1}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()

@@ -60,12 +60,12 @@ Each finding names the problem, its effect and a fix. With --fix, the command
 makes the fixes that cannot lose data, and checks again. Without it, nothing is
 changed.
 
-The exit code is 1 when there are errors, such as an app without a ready replica.
-Warnings do not change it. The last line names what could not be checked.
+The exit code is 1 when there are errors, such as an app without a ready replica
+or in a crash loop. Warnings do not change it. The last line names what could not be checked.
 
-The command waits for apps that are starting: up to 30 seconds, or about a minute in a
-cluster. There it reads each pod's API token from its Secret if you may, and otherwise
-uses DAPR_API_TOKEN.`,
+The command waits for apps that start or restart: 30 seconds, up to two minutes for a
+build, or about a minute in a cluster. There it reads each pod's API token from its
+Secret if you may, and otherwise uses DAPR_API_TOKEN.`,
 		Example: `  dapr doctor
   dapr doctor --fix
 

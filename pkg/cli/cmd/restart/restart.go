@@ -37,8 +37,8 @@ background. An app has 5 seconds to finish its running calls and events, and end
 running with its ports, and so do the other apps of a run file.
 
 The command returns when the app listens on its port, or has run for a second if it has
-none. Several apps restart one after the other. The first that fails ends the command
-with the exit code 1.
+none. Several apps and replicas restart one after the other, and replicas that have ended
+or crash come first. The first that fails ends the command with the exit code 1.
 
 With --kubernetes, replace the pods of the app's Deployments and StatefulSets, as
 "kubectl rollout restart" does, and wait until the new ones are ready.`,

@@ -97,8 +97,9 @@ apps are stopped.
 
 With --detach, the apps run in the background, also after you close the terminal. The
 command returns when they can be called. If one fails before that, all are stopped, and
-you see its last lines. If one is not ready a minute after it has started, the command
-fails, but the apps keep running. Use "dapr logs" and "dapr stop" after that.
+you see its last lines. If one is not ready a minute after it has started, and is not
+building, the command fails, but the apps keep running. Use "dapr logs" and "dapr stop"
+after that.
 
 With --kubernetes, run the apps of a run file in a cluster. Each app runs in a
 Deployment with its containerImage and a sidecar; the manifests are written to
@@ -351,6 +352,7 @@ func (opts *runOptions) streams() runner.Streams {
 		Out:        opts.IOStreams.Out,
 		Err:        opts.IOStreams.ErrOut,
 		Color:      opts.IOStreams.ColorEnabled(),
+		Brief:      opts.IOStreams.IsStdoutTTY() && opts.background == nil,
 		RawApp:     opts.rawApp,
 		Background: opts.background,
 		Signals:    opts.TakeSignals(),

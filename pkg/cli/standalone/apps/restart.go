@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -19,24 +20,62 @@ import (
 const RestartTimeout = 2 * time.Minute
 
 // Restart ends an app after its running work, starts it again, and waits until it can be called. Its sidecar keeps
-// running. Several runs of the app restart one after the other, and then its replicas that have ended start again. The
-// error wraps sidecarapi.ErrAppNotFound if the app does not run.
+// running. Replicas restart one after the other, until one fails. Those that have ended or crash come first, so that a
+// broken build ends no healthy one. The error wraps sidecarapi.ErrAppNotFound if the app does not run.
 func Restart(ctx context.Context, l layout.Layout, appID string) error {
 	return RestartIn(ctx, l, sidecarapi.Namespace{}, appID)
 }
 
 // RestartIn is Restart for an app ID that may run in several namespaces.
 func RestartIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
-	l, found, err := findRuns(l, namespace, appID)
-	if err != nil {
-		return err
+	l, found, findErr := findRuns(l, namespace, appID)
+	ended, err := endedReplicas(l, namespace, appID, found)
+	if err != nil || len(found)+len(ended) == 0 {
+		return errors.Join(findErr, err)
 	}
-	for _, entry := range found {
-		if err := describe(entry).restart(ctx, l); err != nil {
+	for n, replica := range ended {
+		started, err := startReplica(ctx, l, replica)
+		isLast := n == len(ended)-1 && len(found) == 0
+		if err != nil {
+			return fmt.Errorf(`start %s: %w; see "dapr logs %s"`, nameOf(replica), err, appID)
+		}
+		if isLast || started.DaprdPID == 0 {
+			continue
+		}
+		if err := started.settle(ctx, l); err != nil {
+			return fmt.Errorf("start %s: %w", nameOf(replica), err)
+		}
+	}
+	for n, entry := range unhealthyFirst(found) {
+		i := describe(entry)
+		err := i.restart(ctx, l)
+		if err == nil && n < len(found)-1 {
+			err = i.settle(ctx, l)
+		}
+		if err != nil {
 			return fmt.Errorf("restart the app %s: %w", appID, err)
 		}
 	}
-	return startEndedReplicas(ctx, l, appID, found[0].Namespace)
+	return nil
+}
+
+func nameOf(a inactiveapps.App) string {
+	if a.Replica == 0 {
+		return "the app " + a.ID
+	}
+	return fmt.Sprintf("replica %d of the app %s", a.Replica, a.ID)
+}
+
+func unhealthyFirst(runs []instances.Instance) []instances.Instance {
+	var healthy, others []instances.Instance
+	for _, i := range runs {
+		if isHealthy(i) {
+			healthy = append(healthy, i)
+		} else {
+			others = append(others, i)
+		}
+	}
+	return append(others, healthy...)
 }
 
 func (i Instance) restart(ctx context.Context, l layout.Layout) error {

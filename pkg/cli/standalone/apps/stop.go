@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
@@ -30,11 +31,16 @@ func Stop(ctx context.Context, l layout.Layout, appID string) error {
 
 // StopIn is Stop for an app ID that may run in several namespaces.
 func StopIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
-	l, found, err := findRuns(l, namespace, appID)
-	if err != nil {
+	runsIn, found, findErr := findRuns(l, namespace, appID)
+	notes, _ := inactiveapps.All(l) // the running replicas can be stopped without them
+	wasInactive, err := stopInactive(ctx, l, inactiveOf(notes, namespace, appID, found))
+	switch {
+	case findErr == nil:
+		return errors.Join(err, stop(ctx, runsIn, found, stopTimeout, Instance.stopPID))
+	case wasInactive:
 		return err
 	}
-	return stop(ctx, l, found, stopTimeout, Instance.stopPID)
+	return findErr
 }
 
 // findRuns returns the runs of an app, and the layout whose registry has them: those with a sidecar on this machine,
@@ -62,13 +68,15 @@ func StopFile(ctx context.Context, l layout.Layout, path string, appIDs []string
 	if err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(running, func(i instances.Instance) bool {
-		return i.Extended[instances.KeyRunFile] != path || path == StandardInput && !slices.Contains(appIDs, i.AppID)
-	})
-	if len(found) == 0 {
+	matches := func(runFile, appID string) bool {
+		return runFile == path && (path != StandardInput || slices.Contains(appIDs, appID))
+	}
+	found := slices.DeleteFunc(running, func(i instances.Instance) bool { return !matches(i.Extended[instances.KeyRunFile], i.AppID) })
+	stopped, err := stopWithInactive(ctx, l, found, func(a inactiveapps.App) bool { return matches(a.RunFile, a.ID) })
+	if err == nil && len(stopped) == 0 {
 		return nil, fmt.Errorf("no app of %s is running", path)
 	}
-	return stopWhole(ctx, l, found)
+	return stopped, err
 }
 
 // StopAll ends all apps and sidecars of the runtime directory and waits until their processes have ended. It returns the
@@ -78,12 +86,9 @@ func StopAll(ctx context.Context, l layout.Layout) ([]string, error) {
 	var errs []error
 	for _, l := range []layout.Layout{l, join.Layout(l)} {
 		running, err := instances.List(l.Instances())
-		if len(running) > 0 {
-			var ids []string
-			ids, err = stopWhole(ctx, l, running)
-			stopped = append(stopped, ids...)
-		}
-		errs = append(errs, err)
+		ids, stopErr := stopWithInactive(ctx, l, running, func(inactiveapps.App) bool { return true })
+		stopped = append(stopped, ids...)
+		errs = append(errs, err, stopErr)
 	}
 	slices.Sort(stopped)
 	return slices.Compact(stopped), errors.Join(errs...)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
@@ -20,8 +21,10 @@ const (
 	portInterval = 100 * time.Millisecond
 	// portWarning is the time after which an app that listens on another port gets a warning.
 	portWarning = 5 * time.Second
-	// listenTime replaces portWarning for an app that listens on no port at all. It may be loading or compiling.
+	// listenTime replaces portWarning for an app that listens on no port at all. It may be loading. A build gets more time.
 	listenTime = 2 * time.Minute
+	// activityInterval is the time between two checks whether an app that does not listen yet is busy.
+	activityInterval = 2 * time.Second
 )
 
 // appPort checks whether the app listens on its port.
@@ -32,6 +35,9 @@ type appPort struct {
 	isolation Isolation
 	// started is when the app was started. checked is that time too, or when its other ports were last listed.
 	started, checked time.Time
+	// activity follows the app's processes, and sampled is when it last did.
+	activity process.Activity
+	sampled  time.Time
 	// slow says that becomesSlow has returned true.
 	slow bool
 	// open is the result of the last check.
@@ -56,7 +62,7 @@ func (p *appPort) accepts() bool { return slices.ContainsFunc(p.addresses, freep
 
 func newAppPort(o *RunOptions) *appPort {
 	now := time.Now()
-	return &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: now, checked: now}
+	return &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: now, checked: now, sampled: now}
 }
 
 // becomesSlow returns true once, when the user has waited for some seconds without a warning that says why.
@@ -68,12 +74,41 @@ func (p *appPort) becomesSlow() bool {
 	return p.slow
 }
 
+// builds reports every activityInterval whether the app's processes are busy, as those of "go run" are while it compiles.
+// An app that has opened another port is past its build.
+func (p *appPort) builds(members func() []int) bool {
+	if p.warnedOfOther || p.warnedOfNone || time.Since(p.sampled) < activityInterval {
+		return false
+	}
+	p.sampled = time.Now()
+	return p.activity.IsBusy(members())
+}
+
 // listens reports whether the app has listened for two checks in a row. The first check may
 // come before the app has printed that it listens.
 func (p *appPort) listens() bool {
 	before := p.open
 	p.open = p.accepts()
 	return before && p.open
+}
+
+// appURL returns the address at which a user can call the app, or "" if it has no port.
+func (o *RunOptions) appURL() string {
+	if o.AppPort <= 0 {
+		return ""
+	}
+	addresses := appAddresses(o)
+	address := addresses[0]
+	if len(addresses) > 1 { // the app may listen on either
+		address = "localhost:" + strconv.Itoa(o.AppPort)
+	}
+	switch {
+	case strings.HasPrefix(o.AppProtocol, "grpc"):
+		return address + " (gRPC)"
+	case o.AppProtocol == "https", o.AppSSL:
+		return "https://" + address
+	}
+	return "http://" + address
 }
 
 // healthy reports whether an app that listens on its port passes its health check. Only HTTP health
@@ -100,14 +135,14 @@ func (r *run) healthy(ctx context.Context) bool {
 }
 
 // warning explains after a while why the app cannot be called, and again if it then opens another port. members
-// returns the processes of the app.
-func (p *appPort) warning(members func() []int) string {
+// returns the processes of the app. inTime says that its history still counts it as starting.
+func (p *appPort) warning(members func() []int, inTime bool) string {
 	if p.warnedOfOther || p.open || time.Since(p.checked) < portWarning {
 		return ""
 	}
 	p.checked = time.Now()
 	ports := freeport.PortsOf(members())
-	nothingToSay := len(ports) == 0 && (p.warnedOfNone || time.Since(p.started) < listenTime)
+	nothingToSay := len(ports) == 0 && (p.warnedOfNone || inTime || time.Since(p.started) < listenTime)
 	if nothingToSay || p.accepts() {
 		return ""
 	}

@@ -69,7 +69,7 @@ func TestASlowAppOfAGroupCausesNoWarning(t *testing.T) {
 	defer l.Close()
 	warning := func(former int) string {
 		p := appPort{port: 1, option: new(RunOptions).option, isolation: Isolation{Session: new(process.Session), FormerPort: former, PortAdvice: "Read APP_PORT"}}
-		return p.warning(func() []int { return []int{os.Getpid()} })
+		return p.warning(func() []int { return []int{os.Getpid()} }, false)
 	}
 	require.Empty(t, warning(2), "the port may be that of a debugger")
 	if runtime.GOOS == "linux" { // elsewhere the ports of a process are not known
@@ -79,15 +79,19 @@ func TestASlowAppOfAGroupCausesNoWarning(t *testing.T) {
 
 func TestASlowAppGetsAWarningOnlyAfterMinutes(t *testing.T) {
 	p := newAppPort(&RunOptions{AppPort: servers.FreePortNumber(t)})
+	builds := false
 	warningAfter := func(d time.Duration) string {
 		p.started = time.Now().Add(-d)
 		p.checked = p.started
-		return p.warning(func() []int { return nil })
+		return p.warning(func() []int { return nil }, builds)
 	}
 	require.False(t, p.becomesSlow())
 	require.Empty(t, warningAfter(30*time.Second))
 	require.True(t, p.becomesSlow())
 	require.False(t, p.becomesSlow(), "there is one line of waiting")
+	builds = true
+	require.Empty(t, warningAfter(2*listenTime), "a first compilation can take minutes")
+	builds = false
 	require.Contains(t, warningAfter(listenTime), "If it never listens, remove --app-port")
 	require.Empty(t, warningAfter(time.Hour), "there is one warning")
 }

@@ -18,6 +18,26 @@ import (
 // because editors and tools write several files in a row.
 const quietPeriod = 200 * time.Millisecond
 
+// After quickChanges restarts in a row, each within quickChangeTime after the app was up, the app probably writes the files itself.
+const (
+	quickChanges    = 5
+	quickChangeTime = 5 * time.Second
+)
+
+// causeOfChange returns the cause of a restart for a changed file. It suggests to ignore the file if the app seems to
+// restart itself, and repeats that, because the restarts scroll it off the screen.
+func (r *run) causeOfChange(file string) string {
+	r.quickChanges++
+	if r.history.Up && time.Since(r.upSince) > quickChangeTime {
+		r.quickChanges = 0
+	}
+	if r.quickChanges%(2*quickChanges) == quickChanges {
+		r.say(r.Report.Info, "%sThe app has restarted %d times in a row, right after its start. If it writes %s itself, add %q to %s",
+			r.label, r.quickChanges, file, filepath.Base(file), r.option("watch-ignore"))
+	}
+	return file + " has changed"
+}
+
 // watchChanges sends the names of changed files to changed, from the time it returns until stop is
 // called. The paths are files and directories. Directories are watched recursively, except for what
 // ignore excludes. failed is called if watching cannot start or continue.
@@ -51,7 +71,7 @@ func watchChanges(ctx context.Context, paths []string, ignore ignoreRules, chang
 func followChanges(ctx context.Context, w *fsnotify.Watcher, paths []string, ignore ignoreRules, changed chan<- string) error {
 	quiet := time.NewTimer(quietPeriod)
 	quiet.Stop()
-	last := ""
+	var changes pendingChanges
 	for {
 		select {
 		case <-ctx.Done():
@@ -78,15 +98,52 @@ func followChanges(ctx context.Context, w *fsnotify.Watcher, paths []string, ign
 			if isDir {
 				_ = watchBelow(w, paths[i], event.Name, ignore) // the directory may already have been deleted
 			}
-			last = event.Name
+			changes.add(event)
 			quiet.Reset(quietPeriod)
 		case <-quiet.C:
+			last := changes.take()
+			if last == "" {
+				continue
+			}
 			select {
 			case changed <- last:
 			case <-ctx.Done():
 			}
 		}
 	}
+}
+
+// pendingChanges has the changes of one quiet period.
+type pendingChanges struct {
+	// created has the paths whose first event was their creation, at most maxCreated.
+	created []string
+	// last is the last of the other paths, or "".
+	last string
+}
+
+const maxCreated = 100
+
+func (p *pendingChanges) add(event fsnotify.Event) {
+	switch {
+	case slices.Contains(p.created, event.Name):
+	case event.Has(fsnotify.Create) && len(p.created) < maxCreated:
+		p.created = append(p.created, event.Name)
+	default:
+		p.last = event.Name
+	}
+}
+
+// take returns a path that has changed, or "", and begins the next period. A file that came and went is no change: an
+// editor that saves an ignored file writes such a temporary one beside it.
+func (p *pendingChanges) take() (path string) {
+	path = p.last
+	for _, created := range p.created {
+		if _, err := os.Lstat(created); err == nil && path == "" {
+			path = created
+		}
+	}
+	*p = pendingChanges{}
+	return path
 }
 
 // watchBelow watches a directory recursively. For a file, it watches the parent directory, because

@@ -63,3 +63,22 @@ func TestADirectoryThatIsMadeAgainIsStillWatched(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, nil, 0o600))
 	}
 }
+
+func TestSavingTheRunFileRestartsNoApp(t *testing.T) {
+	dir := t.TempDir()
+	ignore, err := newIgnoreRules(dir, nil)
+	require.NoError(t, err)
+	ignore.runFile = filepath.Join(dir, "dapr.yaml")
+	synctest.Test(t, func(t *testing.T) {
+		w := &fsnotify.Watcher{Events: make(chan fsnotify.Event)}
+		changes := make(chan string, 1)
+		go func() { _ = followChanges(t.Context(), w, []string{dir}, ignore, changes) }()
+		w.Events <- fsnotify.Event{Name: filepath.Join(dir, "sedX1"), Op: fsnotify.Create}
+		w.Events <- fsnotify.Event{Name: filepath.Join(dir, "sedX1"), Op: fsnotify.Rename}
+		w.Events <- fsnotify.Event{Name: ignore.runFile, Op: fsnotify.Write}
+		time.Sleep(2 * quietPeriod)
+		require.Empty(t, changes)
+		w.Events <- fsnotify.Event{Name: filepath.Join(dir, "app.js"), Op: fsnotify.Remove}
+		require.Equal(t, filepath.Join(dir, "app.js"), <-changes)
+	})
+}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 )
@@ -68,26 +67,4 @@ func (r *run) logSidecarCrash() (how string) {
 	how = fmt.Sprintf("The sidecar exited with code %d (%s)", process.ExitCode(r.sidecar.State), r.sidecar.State)
 	fmt.Fprintf(r.logs.Both, "%s%s, so the app was stopped\n", r.sidecarPrefix, how)
 	return how
-}
-
-// The restart policy of an app also covers its sidecar, but gives up after maxSidecarCrashes within crashWindow. Unlike
-// an app, a sidecar restarts without a backoff delay, because "dapr stop" finds a run only through its sidecars.
-const (
-	maxSidecarCrashes = 5
-	crashWindow       = time.Minute
-)
-
-// planRestart reports whether an app that has exited restarts immediately, with a new sidecar.
-func (t *together) planRestart(m *member) bool {
-	hasPolicy := m.options.Restart == RestartOnFailure || m.options.Restart == RestartAlways
-	if m.result.sidecarCrash == "" || !hasPolicy || t.runFile == "" {
-		return false
-	}
-	m.crashes = slices.DeleteFunc(append(m.crashes, time.Now()), func(at time.Time) bool { return time.Since(at) > crashWindow })
-	if len(m.crashes) == maxSidecarCrashes {
-		t.console.Say(t.Report.Warning, "%s: its sidecar has failed %d times within a minute, so it does not start again", m.options.displayName(), maxSidecarCrashes)
-		return false
-	}
-	t.console.Say(t.Report.Warning, "%s: the app starts again, with a new sidecar", m.options.displayName())
-	return true
 }

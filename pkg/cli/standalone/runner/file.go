@@ -37,13 +37,17 @@ func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error
 		if err := f.Apps[i].Complete(); err != nil {
 			return 1, fmt.Errorf("app %s: %w", f.Apps[i].AppID, err)
 		}
+		f.Apps[i].ignore.runFile = f.Path
 	}
 	if err := f.checkNotRunning(s.Report); err != nil {
 		return 1, err
 	}
 	numberReplicas(f.Apps)
+	if s.Brief {
+		s.Report.Info("Starting %s", strings.Join(f.appIDs(), ", "))
+	}
 	c := &logs.Console{Color: s.Color}
-	t := &together{Streams: s, console: c, announcer: fileAnnouncer{f, s, c}, stopFiles: true, runFile: f.Path}
+	t := &together{Streams: s, console: c, announcer: fileAnnouncer{f, s, c}, stopFiles: true, runFile: f.Path, keepsCrashes: true}
 	if err := t.run(ctx, f.Apps); err != nil || slices.ContainsFunc(slices.Concat(t.members, t.latest), (*member).failedForGood) {
 		return 1, err
 	}
@@ -104,12 +108,19 @@ func (v fileAnnouncer) introduce(r *run, index int) {
 	if v.Name != "" {
 		r.record[instances.KeyRunName] = v.Name
 	}
-	r.say(r.Report.Info, "Validating config and starting app %q", r.AppID)
+	switch {
+	case !v.Brief:
+		r.say(r.Report.Info, "Validating config and starting app %q", r.AppID)
+	case r.again:
+		r.say(r.Report.Info, "Starting %s again", r.displayName())
+	}
 }
 
 func (fileAnnouncer) sidecarStarted(r *run, _ bool) {
-	r.say(r.Report.Info, "Started Dapr with app id %q. HTTP Port: %d. gRPC Port: %d", r.AppID, r.ports.http, r.ports.grpc)
-	if r.logs.Both != nil {
+	if !r.Brief || len(r.Command) == 0 { // the user starts such an app, and needs the ports
+		r.say(r.Report.Info, "Started Dapr with app id %q. HTTP Port: %d. gRPC Port: %d", r.AppID, r.ports.http, r.ports.grpc)
+	}
+	if !r.Brief && r.logs.Both != nil {
 		r.say(r.Report.Info, "Writing log files to directory : %s", r.LogFolder)
 	}
 	if len(r.Command) == 0 {
@@ -146,6 +157,8 @@ func (fileAnnouncer) ended(r *run, result result, request *stopRequest) {
 	case result.err != nil:
 		r.say(r.Report.Failure, "App %s: %v", r.displayName(), result.err)
 	case !result.complete: // stopped before it started
+	case result.code == 0 && r.Brief:
+		r.say(r.Report.Success, "%s has ended", r.displayName())
 	case result.code == 0:
 		r.say(r.Report.Success, "%sExited App successfully", r.label)
 	case request != nil:

@@ -26,6 +26,8 @@ type ignoreRules struct {
 	command []string
 	// steps restart the app themselves, when they have handled a change of their files.
 	steps []Step
+	// runFile is the path of the run file, or "". A restart of the app would not apply its changes.
+	runFile string
 }
 
 type ignoreRule struct {
@@ -96,7 +98,7 @@ func (all ignoreRules) ignores(root, name string, isDir bool) bool {
 	return false
 }
 
-// matches applies the patterns to one path, which is also given relative to base. If none matches, it ignores the output of
+// matches applies the patterns to one path, which is also given relative to base. If none matches, it ignores the run file, and the output of
 // build tools, because a command that builds the app would restart itself.
 func (all ignoreRules) matches(name, relative string, isDir bool) bool {
 	names := strings.Split(filepath.ToSlash(relative), "/")
@@ -105,7 +107,7 @@ func (all ignoreRules) matches(name, relative string, isDir bool) bool {
 			return !r.negated
 		}
 	}
-	return isBuildOutput(name) && !all.runsFrom(name)
+	return name == all.runFile || isBuildOutput(name) && !all.runsFrom(name)
 }
 
 // runsFrom reports whether the command names a path in a directory, as "java -jar target/app.jar" does. Such an app is built

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -19,18 +20,22 @@ const (
 	maxRestartDelay   = 30 * time.Second
 )
 
-// These are the causes of a restart, as they appear in a message.
-const (
-	hasChanged       = " has changed"
-	restartRequested = "A restart was requested"
-)
+// restartRequested is a cause of a restart, as it appears in a message.
+const restartRequested = "A restart was requested"
 
 // wait waits until the app exits without a restart, the sidecar exits, or stopCtx is canceled. err
 // says why the app could not restart.
 func (r *run) wait(stopCtx context.Context) (err error) {
-	cancel := r.Background.afterTimeout(r.giveUpUnlessUp)
+	waiting, endWait := context.WithCancel(stopCtx)
+	defer endWait()
+	cancel := r.Background.afterTimeout(func() {
+		r.awaitBuild(waiting)
+		if waiting.Err() == nil {
+			r.giveUpUnlessUp()
+		}
+	})
 	defer cancel()
-	delays := backoff.Doubling{First: firstRestartDelay, Longest: maxRestartDelay}
+	delays := newDelays()
 	for err == nil {
 		begun := time.Now()
 		cause := r.waitOnce(stopCtx, r.changes)
@@ -43,7 +48,7 @@ func (r *run) wait(stopCtx context.Context) (err error) {
 		if time.Since(begun) > maxRestartDelay {
 			delays.Reset()
 		}
-		if !r.startsAgain(stopCtx, cause, r.changes, delays.Next()) {
+		if !r.startsAgain(stopCtx, cause, r.changes, &delays) {
 			return nil
 		}
 		if err = r.restartApp(stopCtx); err != nil && len(r.Watch) > 0 {
@@ -56,19 +61,26 @@ func (r *run) wait(stopCtx context.Context) (err error) {
 
 // startsAgain reports whether the app must restart. If the app has exited, it first waits for the
 // backoff delay, a file change or a restart request. cause is the result of waitOnce.
-func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan string, delay time.Duration) bool {
+func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan string, delays *backoff.Doubling) bool {
 	if r.app == nil || r.sidecar.Ended() || stopCtx.Err() != nil {
 		return false
 	}
 	if cause == "" {
 		code := process.ExitCode(r.app.State)
+		byPolicy := r.Restart == RestartAlways || r.Restart == RestartOnFailure && code != 0
+		if !byPolicy && len(r.Watch) == 0 {
+			return false
+		}
+		r.history.Exit(time.Now(), failureOf(code))
 		var over <-chan time.Time // stays nil if the restart policy does not restart the app
 		when := "when a file changes"
-		switch {
-		case r.Restart == RestartAlways, r.Restart == RestartOnFailure && code != 0:
-			over, when = time.After(delay), "in "+delay.String()
-		case len(r.Watch) == 0:
-			return false
+		if byPolicy {
+			delay := delays.Next()
+			over = time.After(delay)
+			when = "in " + delay.String()
+			if code != 0 { // otherwise it has finished its work for now
+				r.history.Plan(time.Now().Add(delay))
+			}
 		}
 		r.app.Drain() // its last lines come before the message
 		r.noteExit(code, when)
@@ -76,7 +88,7 @@ func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan 
 		case <-over:
 			return true
 		case file := <-changes:
-			cause = file + hasChanged
+			cause = r.causeOfChange(file)
 		case r.restart = <-r.restarts:
 			cause = restartRequested
 		case <-r.sidecar.Done:
@@ -85,6 +97,11 @@ func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan 
 			return false
 		}
 	}
+	if cause == restartRequested {
+		r.quickChanges = 0
+	}
+	r.history.Forgive()
+	delays.Reset()
 	if r.Adviser != nil {
 		r.Adviser.Changed()
 	}
@@ -100,7 +117,11 @@ func (r *run) noteExit(code int, when string) {
 	r.record[instances.KeyAppExitCode] = strconv.Itoa(code)
 	r.register(instances.KeyAppLog, r.logs.App)
 	r.acknowledgeRestart()
-	r.warn("the " + text)
+	report := r.Report.Warning
+	if code == 0 {
+		report = r.Report.Info
+	}
+	r.say(report, "%sthe %s%s", r.label, text, loopNote(r.history))
 }
 
 // acknowledgeRestart responds to a waiting "dapr restart", if there is one.
@@ -113,6 +134,10 @@ func (r *run) acknowledgeRestart() {
 
 // restartApp stops the app's remaining processes and starts it again. The sidecar keeps running.
 func (r *run) restartApp(stopCtx context.Context) error {
+	// The time for the start begins after the app has finished its work, which may take two grace periods.
+	r.history.Start(time.Now())
+	r.history.Plan(time.Now().Add(2 * cmp.Or(r.Grace, process.DefaultGrace)))
+	r.saveRecord()
 	if err := r.supervisor.EndApp(stopCtx); err != nil || stopCtx.Err() != nil {
 		return err
 	}

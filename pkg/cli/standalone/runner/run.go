@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
@@ -42,6 +43,8 @@ type Streams struct {
 	// OnlyWarnings hides messages of the sidecar below the level warning if it runs with an
 	// app. The log files still have them.
 	OnlyWarnings bool
+	// Brief leaves out the status lines that only scripts and Dapr's quickstarts look for. Set it for a terminal.
+	Brief bool
 	// RawApp passes the output of the app to Out and Err unchanged. The log files stay as they are.
 	RawApp bool
 	// Background is set if Detach is waiting until all apps can be called. If an app fails during that wait, all apps are
@@ -106,6 +109,11 @@ type run struct {
 	stopHosting func()
 	// record is the run's entry in the registry.
 	record map[string]string
+	// history is saved with the record. buildDue, which may be nil, is its Due after the last sign of a build.
+	history  apphistory.History
+	buildDue atomic.Pointer[time.Time]
+	// again marks a start of an app whose previous sidecar has ended.
+	again bool
 
 	sidecar, app *process.Process
 	// joined replaces the sidecar in a run that joins a cluster. The field sidecar then holds only the ID of this process,
@@ -115,6 +123,10 @@ type run struct {
 	// changes delivers the names of changed files until stopWatching is called. Both are nil without Watch.
 	changes      chan string
 	stopWatching func()
+	// quickChanges counts the restarts in a row for a file that has changed right after the app's start.
+	quickChanges int
+	// upSince is when the app last came up.
+	upSince time.Time
 	// restarts delivers the requests of "dapr restart" until stopRestarts is called. Both are nil without an app.
 	restarts     <-chan int64
 	stopRestarts func()
@@ -244,6 +256,7 @@ func (r *run) announce() {
 	if r.Grace > 0 {
 		r.record[instances.KeyGrace] = r.Grace.String()
 	}
+	r.history.Start(time.Now())
 	r.register(instances.KeySidecarLog, r.logs.Sidecar)
 }
 
@@ -262,6 +275,7 @@ func (r *run) openApp(ctx context.Context) error {
 	if err := r.startApp(); err != nil {
 		return err
 	}
+	r.history.Start(time.Now())
 	delete(r.record, instances.KeyAppExitCode)
 	r.record[instances.KeyAppPID] = strconv.Itoa(r.app.PID)
 	r.record[instances.KeyAppCommand] = strings.Join(r.Command, " ")
@@ -270,7 +284,7 @@ func (r *run) openApp(ctx context.Context) error {
 	case r.appPort != nil:
 	case r.Background != nil: // otherwise nobody would see a failure right after its start
 		r.survived = time.After(r.Background.survival)
-	case r.restart > 0:
+	case r.restart > 0, r.again:
 		r.survived = time.After(survivalTime)
 	default:
 		r.markUp()
@@ -281,6 +295,9 @@ func (r *run) openApp(ctx context.Context) error {
 // markUp notes that the app can be called.
 func (r *run) markUp() {
 	r.tellSession(r.wasUp.Swap(true))
+	r.upSince = time.Now()
+	r.history.Up = true
+	r.saveRecord()
 	r.onUp()
 	r.acknowledgeRestart()
 }
@@ -296,7 +313,10 @@ func (r *run) checkPort(ctx context.Context) {
 		r.markUp()
 		return
 	}
-	if warning := r.appPort.warning(r.appProcesses); warning != "" {
+	if r.appPort.builds(r.appProcesses) {
+		r.noteBuild()
+	}
+	if warning := r.appPort.warning(r.appProcesses, r.history.InTime(time.Now())); warning != "" {
 		r.warn(warning)
 	} else if r.appPort.becomesSlow() {
 		r.say(r.Report.Info, "%sWaiting for the app to listen on port %d", r.label, r.AppPort)
@@ -488,9 +508,7 @@ func (r *run) register(logKey string, log *logs.File) {
 	if log != nil {
 		r.record[logKey] = log.Path()
 	}
-	if err := instances.WriteRecord(r.Layout.Instances(), r.sidecar.PID, r.record); err != nil && !r.sidecar.Ended() {
-		r.warn(`"dapr list" will not show everything about this app: ` + err.Error())
-	}
+	r.saveRecord()
 }
 
 // waitOnce waits until the app or the sidecar exits, stopCtx is canceled, or there is a cause for a restart, which it
@@ -515,7 +533,7 @@ func (r *run) waitOnce(stopCtx context.Context, changes <-chan string) (cause st
 		case <-stopCtx.Done():
 			return ""
 		case file := <-changes:
-			return file + hasChanged
+			return r.causeOfChange(file)
 		case r.restart = <-r.restarts:
 			return restartRequested
 		case <-r.survived:

@@ -29,6 +29,8 @@ func runOne(ctx context.Context, o RunOptions, s Streams, v announcer) (code int
 	}
 	o.DependsOn = nil
 	t := &together{Streams: s, console: &logs.Console{Color: s.Color}, announcer: v}
+	// A command in the foreground that has no port, such as a test, is no service. Its caller gets its exit code.
+	t.keepsCrashes = o.join == nil && (s.Background != nil || o.AppPort > 0)
 	err = t.run(ctx, []RunOptions{o})
 	if len(t.members) == 0 {
 		return 1, err

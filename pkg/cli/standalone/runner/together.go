@@ -41,6 +41,8 @@ type together struct {
 	stopFiles bool
 	// runFile is the path of the run file. With it, other commands see the apps that have no sidecar, and can start them.
 	runFile string
+	// keepsCrashes records the apps that have crashed beyond the end of the run.
+	keepsCrashes bool
 
 	session         *process.Session
 	stopCtx, forced context.Context //nolint:containedctx // they end with the run
@@ -71,16 +73,16 @@ type member struct {
 	stopped bool
 	// again marks a restart of the app. If a restart fails, the other apps keep running.
 	again bool
-	// restarts means that the app's sidecar has crashed, and that a new member follows. It is valid after ended is
-	// closed.
-	restarts bool
-	// crashes has the times of the recent crashes of the app's sidecars, and cause says how the last one has ended.
-	crashes []time.Time
+	// restartDelay is set if the restart policy lets a new member follow. It is valid after ended is closed.
+	restartDelay time.Duration
+	// cause says how the sidecar of the previous member has crashed, or is "".
 	cause   string
+	created time.Time
+	past
 }
 
 func newMember(ctx context.Context, o RunOptions, p ports) *member {
-	m := &member{options: o, ports: p}
+	m := &member{options: o, ports: p, created: time.Now(), past: past{delays: newDelays()}}
 	m.turn, m.started, m.up, m.ended = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
 	m.stopCtx, m.stop = context.WithCancelCause(ctx)
 	return m
@@ -88,7 +90,9 @@ func newMember(ctx context.Context, o RunOptions, p ports) *member {
 
 func (m *member) failed() bool { return m.result.err != nil || m.result.complete && m.result.code != 0 }
 
-func (m *member) failedForGood() bool { return m.failed() && !m.restarts }
+func (m *member) failedForGood() bool { return m.failed() && !m.restarts() }
+
+func (m *member) restarts() bool { return m.restartDelay > 0 }
 
 // run runs the apps until all have ended. Their results are in the members.
 func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
@@ -111,6 +115,9 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	if t.Adviser != nil {
 		stop := t.Adviser.Open(ctx, apps, consoleReporter{t.console, t.Report})
 		defer stop()
+	}
+	if t.keepsCrashes {
+		t.forgetCrashes(apps)
 	}
 	t.keys = make(chan struct{}, 2)
 	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
@@ -137,14 +144,25 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	starting.Wait()
 	request := requestOf(t.stopCtx)
 	if request != nil {
-		t.console.Say(t.Report.Info, "terminated signal received: shutting down")
+		t.announceStop()
 	}
 	process.PauseEvents(t.forced, t.started())
 	for _, m := range slices.Backward(t.latest) {
 		m.stop(cmp.Or(request, &stopRequest{}))
 		<-m.ended
 	}
+	if t.keepsCrashes && request == nil {
+		t.keepCrashes()
+	}
 	return nil
+}
+
+func (t *together) announceStop() {
+	if t.Brief {
+		t.console.Say(t.Report.Info, "Stopping after the running work. Ctrl-C stops at once")
+		return
+	}
+	t.console.Say(t.Report.Info, "terminated signal received: shutting down")
 }
 
 // started returns the footprints of the running apps' sidecars, which are needed to pause them.
@@ -161,13 +179,11 @@ func (t *together) started() []process.Footprint {
 // live runs one app. It calls finish if the app cannot start, or is the last one to exit.
 func (t *together) live(m *member, i int, finish func()) {
 	defer close(m.ended)
-	abort := finish
 	if m.again {
-		abort = func() {}
 		defer func() { _ = m.ports.close() }() // if it has not started
 	}
 	defer func() {
-		if !m.restarts && t.running.Add(-1) == 0 {
+		if !m.restarts() && t.running.Add(-1) == 0 {
 			finish()
 		}
 	}()
@@ -194,6 +210,9 @@ func (t *together) live(m *member, i int, finish func()) {
 			return
 		}
 	}
+	if m.again {
+		err = m.reserveAgain()
+	}
 	var r *run
 	if err == nil {
 		r, err = newRun(m.options, t.Streams, m.ports, t.session, t.console)
@@ -201,9 +220,13 @@ func (t *together) live(m *member, i int, finish func()) {
 	if err != nil {
 		t.announcer.notStarted(m.options.displayName(), err)
 		m.result = result{code: 1, err: err}
-		abort()
+		if !m.again || t.planRestart(m) {
+			finish()
+		}
 		return
 	}
+	r.history = m.history
+	r.again = m.again
 	r.onUp = func() { t.noteUp(m, r) }
 	t.connect(r)
 	m.run = r
@@ -227,13 +250,20 @@ func (t *together) live(m *member, i int, finish func()) {
 	m.result = r.end(t.forced, request, startErr)
 	m.result.err = errors.Join(m.result.err, r.close())
 	t.announcer.ended(r, m.result, request)
+	m.history = r.history
+	// The policy "always" also covers an app that has run, and whose command cannot be launched again.
+	endsRun := startErr != nil && (m.options.Restart != RestartAlways || !isClosed(m.started))
 	switch {
-	case startErr != nil, m.failed() && t.Background.isAwaited():
-		abort()
-	case !m.failed() && request == nil && t.running.Load() > 1:
+	case !m.again && (endsRun || m.failed() && t.Background.isAwaited()):
+		finish()
+		return
+	case request != nil:
+		return
+	case !m.stopped && t.planRestart(m):
+		finish()
+	}
+	if !m.failed() && !m.restarts() && t.running.Load() > 1 {
 		r.markUp() // an app that has done its work before the others are up
-	default:
-		m.restarts = t.planRestart(m)
 	}
 }
 
@@ -244,6 +274,9 @@ func (t *together) noteUp(m *member, r *run) {
 		close(m.up)
 	}
 	last := first && t.notUp.Add(-1) == 0
+	if last && r.join == nil {
+		t.announceURLs()
+	}
 	switch {
 	case last && t.Dashboard != "":
 		r.say(r.Report.Info, "The dashboard is at %s", t.Dashboard)
@@ -251,6 +284,15 @@ func (t *together) noteUp(m *member, r *run) {
 		r.say(r.Report.Info, "To see apps, traces, events and state in a browser: dapr dashboard")
 	}
 	t.announcer.up(r, last)
+}
+
+// announceURLs prints where the apps that have a port can be called.
+func (t *together) announceURLs() {
+	for _, m := range t.members {
+		if url := m.options.appURL(); url != "" && len(m.options.Command) > 0 {
+			t.console.Say(t.Report.Info, "%s is at %s", m.options.displayName(), url)
+		}
+	}
 }
 
 // connect gives a run the standard input if it may read it, and lets it stop all apps.

@@ -50,7 +50,7 @@ func onlyNamespace(src source.Source) sidecarapi.Namespace {
 // Absent returns an app without a sidecar whose "dapr run -f" goes on. If they cannot be read, the overview says so.
 func Absent(src source.Source, id string) (a inactiveapps.App, ok bool) {
 	all, _ := attention.Absent(src)
-	i := slices.IndexFunc(all, func(a inactiveapps.App) bool { return a.ID == id })
+	i := slices.IndexFunc(all, func(a inactiveapps.App) bool { return a.ID == id && a.RunEnded.IsZero() })
 	if i < 0 {
 		return a, false
 	}

@@ -1,5 +1,5 @@
 // Package inactiveapps lets "dapr run -f" announce those of its apps that have no sidecar, because they wait for others or
-// have ended, and lets other commands ask it to start one again.
+// have ended, and lets other commands ask it to start one again. The notes of apps that have crashed outlive their run.
 //
 // A request carries no data, and the files have no command line and no environment. So whoever may write to the
 // registry's directory, which is only its owner, can repeat what that run has started before, and nothing else.
@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
@@ -28,9 +29,13 @@ const (
 	version = 1
 	// The run holds the lock as long as the note is true.
 	noteSuffix, lockSuffix, requestSuffix = ".absent", ".held", ".start"
+	cancelSuffix                          = ".cancel"
 )
 
-// App is an app of a run that goes on without it.
+// errStop is the cause of a context that AskToStop has canceled.
+var errStop = errors.New("asked to stop")
+
+// App is an app of "dapr run" that has no sidecar.
 type App struct {
 	ID        string `json:"appId"`
 	Namespace string `json:"namespace"`
@@ -48,16 +53,25 @@ type App struct {
 	ExitCode int  `json:"exitCode,omitempty"`
 	// Broken means that it could not start, or that its sidecar has failed. Its log has the cause.
 	Broken bool `json:"broken,omitempty"`
+	// Restarts means that its restart policy starts it again after a delay.
+	Restarts bool `json:"restarts,omitempty"`
+	// History is zero for the runs of older releases.
+	History apphistory.History `json:"history,omitzero"`
+	// RunEnded is zero while the run goes on.
+	RunEnded time.Time `json:"runEnded,omitzero"`
 
 	path string
 }
+
+// InNamespace returns the app's namespace, which is never "".
+func (a App) InNamespace() string { return cmp.Or(a.Namespace, "default") }
 
 type note struct {
 	Version int `json:"version"`
 	App
 }
 
-// Announce lists an app until withdraw is called. asked ends with ctx, or after AskToStart.
+// Announce lists an app until withdraw is called. asked ends with ctx, or after AskToStart or AskToStop.
 func Announce(ctx context.Context, dir string, a App) (asked context.Context, withdraw func(), err error) {
 	data, err := json.Marshal(note{version, a})
 	if err != nil {
@@ -71,9 +85,14 @@ func Announce(ctx context.Context, dir string, a App) (asked context.Context, wi
 	if err != nil {
 		return nil, nil, err
 	}
-	asked, done := process.WatchStopFile(ctx, path+requestSuffix)
+	askedToStart, endStartWatch := process.WatchStopFile(ctx, path+requestSuffix)
+	askedToStop, endStopWatch := process.WatchStopFile(context.WithoutCancel(ctx), path+cancelSuffix)
+	asked, cancel := context.WithCancelCause(askedToStart)
+	context.AfterFunc(askedToStop, func() { cancel(errStop) })
 	withdraw = func() {
-		done()
+		cancel(nil)
+		endStartWatch()
+		endStopWatch()
 		remove(path, release)
 	}
 	if err := atomicfile.WriteTemporary(path+noteSuffix, data, 0o600); err != nil {
@@ -83,10 +102,14 @@ func Announce(ctx context.Context, dir string, a App) (asked context.Context, wi
 	return asked, withdraw, nil
 }
 
+// AskedToStop reports whether AskToStop has ended a context from Announce.
+func AskedToStop(asked context.Context) bool { return errors.Is(context.Cause(asked), errStop) }
+
 // remove may fail: without its lock, a note does not count.
 func remove(path string, release func() error) {
 	_ = atomicfile.Remove(path + noteSuffix)
 	_ = os.Remove(path + requestSuffix)
+	_ = os.Remove(path + cancelSuffix)
 	_ = release()
 }
 
@@ -108,13 +131,21 @@ func List(dir string) ([]App, error) {
 			}
 			continue
 		}
-		var n note
-		if data, err := atomicfile.ReadFile(path + noteSuffix); err == nil && json.Unmarshal(data, &n) == nil && n.Version == version {
-			n.path = path
-			all = append(all, n.App)
+		if a, ok := read(path + noteSuffix); ok {
+			all = append(all, a)
 		}
 	}
 	return all, nil
+}
+
+func read(file string) (a App, ok bool) {
+	var n note
+	data, err := atomicfile.ReadFile(file)
+	if err != nil || json.Unmarshal(data, &n) != nil || n.Version != version {
+		return a, false
+	}
+	n.path = strings.TrimSuffix(file, noteSuffix)
+	return n.App, true
 }
 
 // AskToStart asks the run to start an app from List that has ended, and returns at once. The run withdraws the note
@@ -126,6 +157,20 @@ func (a App) AskToStart() error {
 	return nil
 }
 
+// AskToStop asks the run to cancel the restart of an app from List, and returns at once. The run replaces the note when
+// it has seen the request.
+func (a App) AskToStop() error {
+	if err := process.AskByFile(a.path + cancelSuffix); err != nil {
+		return fmt.Errorf(`ask "dapr run" not to restart %s: %w`, a.ID, err)
+	}
+	return nil
+}
+
+// IsFollowedBy reports whether another result of List is a later announcement of the same replica.
+func (a App) IsFollowedBy(other App) bool {
+	return other.CLIPID == a.CLIPID && other.ID == a.ID && other.Replica == a.Replica && !a.Same(other)
+}
+
 // Same reports whether two results of List are the same announcement.
 func (a App) Same(other App) bool { return a.path == other.path }
 
@@ -133,7 +178,7 @@ func (a App) Same(other App) bool { return a.path == other.path }
 func EndedReplicas(dir, id, namespace string) ([]App, error) {
 	all, err := List(dir)
 	return slices.DeleteFunc(all, func(a App) bool {
-		sameApp := a.ID == id && cmp.Or(a.Namespace, "default") == cmp.Or(namespace, "default")
+		sameApp := a.ID == id && a.InNamespace() == cmp.Or(namespace, "default")
 		return !sameApp || a.Replica == 0 || len(a.WaitsFor) > 0
 	}), err
 }

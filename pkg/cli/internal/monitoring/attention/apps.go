@@ -22,17 +22,23 @@ type Health struct{ Tone, Label, Why string }
 // starting and waiting are the labels of an app that is not ready yet, and of one that depends on such an app.
 const starting, waiting = "Starting", "Waiting"
 
-const unreachable = "Unreachable"
+const unreachable, crashLoop = "Unreachable", "Crash loop"
 
 // onlyCalled explains an app of which nothing but its name is known.
 const onlyCalled = "Other apps call it."
 
 // HealthOf returns the state of one sidecar.
 func HealthOf(s traffic.Sidecar) Health {
-	young := isRecent(s.Started)
+	young := isInTime(s)
 	switch {
+	case s.History.Loops(time.Now()):
+		return Health{"bad", crashLoop, s.History.DescribeLoop() + "."}
+	case s.History.IsStarting(time.Now()) && len(s.Closed) == 0:
+		return Health{"", starting, ""}
 	case s.Finished && s.Down == source.PodNotRunning:
 		return Health{"done", "Finished", "Its pod has completed."}
+	case s.Finished:
+		return Health{"done", "Finished", "It exited with code 0, and waits for its next start."}
 	case young && s.Down == source.PodNotRunning:
 		return Health{"", starting, ""}
 	case s.Down != "":
@@ -47,6 +53,8 @@ func HealthOf(s traffic.Sidecar) Health {
 		return Health{"", starting, s.Unready}
 	case s.Unready != "":
 		return Health{"warn", "Not ready", s.Unready}
+	case !young && hasNotListened(s):
+		return Health{"warn", "Not ready", fmt.Sprintf("It has not listened on port %d since its start.", s.AppPort)}
 	case s.PodUnready:
 		return Health{"warn", "Not ready", "A container of the pod " + s.Name + " is not ready."}
 	}
@@ -71,11 +79,46 @@ type App struct {
 	waitsSince time.Time
 }
 
+// Loops reports whether a replica of the app is in a crash loop.
+func (a App) Loops() bool { return a.Health.Label == crashLoop }
+
 // isStarting reports whether the app is still within the time that a start may take. Its health alone does not say
 // that: "dapr run" notices it a moment later, and the next app has no row until its sidecar has registered.
 func (a App) isStarting() bool {
 	return a.Health.Tone == "" || isRecent(a.waitsSince) ||
-		slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return isRecent(s.Started) })
+		slices.ContainsFunc(a.Sidecars, isInTime)
+}
+
+// isInTime reports whether a replica may be unready because it starts or restarts. The history of "dapr run" knows that.
+// Without one, the sidecar's age stands for the app's. An app that closes its port by itself, as under a reloader, has
+// the same time, until its sidecar reports the outage as a symptom.
+func isInTime(s traffic.Sidecar) bool {
+	hasJustGone := s.Report != nil && s.Report.AppIsDown && !hasOutage(s)
+	if s.History.Due.IsZero() {
+		return hasJustGone || isRecent(s.Started)
+	}
+	return s.History.InTime(time.Now()) || s.History.Up && hasJustGone
+}
+
+func hasOutage(s traffic.Sidecar) bool {
+	return s.Report != nil && slices.ContainsFunc(s.Report.Symptoms, func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown })
+}
+
+func hasNotListened(s traffic.Sidecar) bool { return !s.History.Started.IsZero() && !s.History.Up }
+
+// refreshHistories reads the histories again after the sidecars have responded, because a restart may have begun in between.
+func refreshHistories(ctx context.Context, src source.Source, running []traffic.App) {
+	if !src.OnMachine() {
+		return
+	}
+	replicas, _ := src.Replicas(ctx) // the first reading is good enough
+	for _, a := range running {
+		for i, s := range a.Sidecars {
+			if at := slices.IndexFunc(replicas, func(r source.Replica) bool { return r.Name == s.Name }); at >= 0 {
+				a.Sidecars[i].Replica = replicas[at]
+			}
+		}
+	}
 }
 
 func isRecent(t time.Time) bool { return time.Since(t) < symptom.Patience }
@@ -104,16 +147,18 @@ func serves(s traffic.Sidecar) bool { return HealthOf(s).Tone == "ok" && !isDown
 
 // isDown reports whether a replica has failed, or is known not to be ready after its time to start.
 func isDown(s traffic.Sidecar) bool {
+	if s.History.Loops(time.Now()) {
+		return true
+	}
 	if s.Down != "" {
 		return !s.Finished && HealthOf(s).Label != starting
 	}
-	return !isRecent(s.Started) && isUnready(s)
+	return !isInTime(s) && isUnready(s)
 }
 
 func isUnready(s traffic.Sidecar) bool {
-	isOutage := func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown }
-	appIsDown := s.Report != nil && (s.Report.AppIsDown || slices.ContainsFunc(s.Report.Symptoms, isOutage))
-	return s.Unready != "" || appIsDown
+	appIsDown := s.Report != nil && s.Report.AppIsDown || hasOutage(s)
+	return s.Unready != "" || appIsDown || hasNotListened(s) || s.History.IsStarting(time.Now())
 }
 
 // isUnread reports whether a running sidecar of the app has not told its subscriptions and symptoms.
@@ -121,13 +166,13 @@ func (a App) isUnread() bool {
 	return slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return s.Down == "" && (s.Silent != "" || s.Refuses) })
 }
 
-// Absent returns the apps without a sidecar whose "dapr run -f" goes on. Only this machine has any.
+// Absent returns the apps without a sidecar whose "dapr run -f" goes on, or has ended with their crash. Only this machine has any.
 func Absent(src source.Source) ([]inactiveapps.App, error) {
 	if !src.OnMachine() {
 		return nil, nil
 	}
-	all, err := inactiveapps.List(src.Layout.Instances())
-	return slices.DeleteFunc(all, func(a inactiveapps.App) bool { return cmp.Or(a.Namespace, "default") != src.Namespace }), err
+	all, err := inactiveapps.All(src.Layout)
+	return slices.DeleteFunc(all, func(a inactiveapps.App) bool { return a.InNamespace() != src.Namespace }), err
 }
 
 // HealthOfAbsent returns the state of an app of a run file that has no sidecar.
@@ -135,6 +180,14 @@ func HealthOfAbsent(a inactiveapps.App) Health {
 	switch {
 	case len(a.WaitsFor) > 0:
 		return Health{"warn", waiting, "It depends on " + strings.Join(a.WaitsFor, ", ") + "."}
+	case !a.RunEnded.IsZero():
+		why := fmt.Sprintf(`Its "dapr run" ended %s, after the app had failed%s. Run it again, or dismiss this with "dapr stop %s".`,
+			ago(a.RunEnded), after(": ", a.History.LastFailure), a.ID)
+		return Health{"bad", "Crashed", why}
+	case a.Restarts && a.History.Loops(time.Now()):
+		return Health{"bad", crashLoop, a.History.DescribeLoop() + "."}
+	case a.Restarts:
+		return Health{"", starting, ""}
 	case a.Broken:
 		return Health{"bad", "Failed", `It or its sidecar has failed. "dapr run" has printed the cause.`}
 	case a.Stopped:
@@ -184,7 +237,11 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 		missing[id] = App{Health: Health{cmp.Or(missing[id].Health.Tone, "warn"), "Not running", "It was last seen " + ago + "."}}
 	}
 	for _, a := range announced {
-		missing[a.ID] = App{Health: HealthOfAbsent(a), Down: hasFailed(a), Startable: len(a.WaitsFor) == 0, waitsSince: a.WaitsSince}
+		health := HealthOfAbsent(a)
+		missing[a.ID] = App{
+			Health: health, Down: hasFailed(a), Starting: health.Label == starting,
+			Startable: len(a.WaitsFor) == 0 && a.RunEnded.IsZero(), waitsSince: a.WaitsSince,
+		}
 	}
 	for i, row := range rows {
 		delete(missing, row.ID)
@@ -205,12 +262,17 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 	return rows
 }
 
-func hasFailed(a inactiveapps.App) bool { return a.Broken || !a.Stopped && a.ExitCode != 0 }
+func hasFailed(a inactiveapps.App) bool {
+	if a.Restarts && a.RunEnded.IsZero() {
+		return a.History.Loops(time.Now())
+	}
+	return a.Broken || !a.Stopped && a.ExitCode != 0
+}
 
 // noteFailedReplicas keeps an app from looking healthy after it has lost a replica of its run file.
 func (a *App) noteFailedReplicas(announced []inactiveapps.App) {
 	for _, ended := range announced {
-		isReplica := ended.ID == a.ID && ended.Replica > 0
+		isReplica := ended.ID == a.ID && ended.Replica > 0 && ended.RunEnded.IsZero()
 		if isReplica && hasFailed(ended) && a.Health.Tone == "ok" {
 			a.Health = Health{"warn", "Degraded", fmt.Sprintf(`Replica %d has failed. %s "dapr restart %s" starts it again.`, ended.Replica, othersServe, a.ID)}
 		}

@@ -245,6 +245,8 @@ func TestAnAppThatFailsItsHealthChecksIsNoReadyReplica(t *testing.T) {
 	of := func(s traffic.Sidecar) App {
 		return NewApp(traffic.App{ID: "shop", Sidecars: []traffic.Sidecar{s}}, time.Now())
 	}
+	assert.True(t, of(sidecar).Starting, "it may be restarting")
+	sidecar.Report.Symptoms = []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.AppDown}}}
 	assert.True(t, of(sidecar).Down)
 	sidecar.Started = time.Now()
 	assert.True(t, of(sidecar).Starting)

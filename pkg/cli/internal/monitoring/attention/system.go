@@ -27,6 +27,7 @@ func Look(ctx context.Context, src source.Source, monitor *traffic.Monitor) (s S
 	if s.Running, err = monitor.ReadNow(ctx, src, ""); err != nil {
 		return s, err
 	}
+	refreshHistories(ctx, src, s.Running)
 	now := time.Now()
 	s.Edges = make(map[traffic.Edge]traffic.Rate)
 	for _, a := range s.Running {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
@@ -36,6 +37,8 @@ type Replica struct {
 	Down string
 	// Finished means that it is down without a failure, like the pod of a completed Job.
 	Finished bool
+	// History is zero unless "dapr run" has started it.
+	History apphistory.History
 	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
 	PodUnready bool
 	// OfRunFile means that "dapr run -f" has started it.
@@ -107,6 +110,7 @@ func ofInstance(i instances.Instance) Replica {
 	if i.MetricsEnabled {
 		r.MetricsPort = i.MetricsPort
 	}
+	r.History = apphistory.Of(i)
 	if code, exited := i.AppExitCode(); exited {
 		r.Down = "Exited with code " + strconv.Itoa(code)
 		r.Finished = code == 0

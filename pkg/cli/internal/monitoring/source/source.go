@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
@@ -73,7 +74,7 @@ func (s Source) finder() sidecars.Finder {
 	return sidecars.Finder{Cluster: s.Cluster, Addresses: s.Addresses, Layout: s.Layout, Token: s.Token, PodTokens: s.PodTokens, KeepEnded: s.KeepEnded}
 }
 
-// Namespaces returns the source's own namespace and those that have sidecars or sleeping apps, sorted. With an
+// Namespaces returns the source's own namespace and those that have sidecars, or apps that sleep or have ended, sorted. With an
 // error, it returns only its own.
 func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 	names := []string{s.Namespace}
@@ -86,6 +87,12 @@ func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 		sleepers, _ := scaledtozero.List(ctx, s.Cluster.Clientset.AppsV1(), "", func(string, string) bool { return false })
 		for _, app := range sleepers {
 			names = append(names, app.Namespace)
+		}
+	}
+	if err == nil && s.OnMachine() {
+		inactive, _ := inactiveapps.All(s.Layout) // as for the sleepers
+		for _, app := range inactive {
+			names = append(names, app.InNamespace())
 		}
 	}
 	slices.Sort(names)
