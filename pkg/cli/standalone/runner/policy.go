@@ -31,6 +31,21 @@ func newDelays() backoff.Doubling {
 	return backoff.Doubling{First: firstRestartDelay, Longest: maxRestartDelay}
 }
 
+// endsRun reports whether the end of a member must stop all apps. Otherwise it plans the app's restart, if one is due.
+func (t *together) endsRun(m *member, startErr error, request *stopRequest) bool {
+	// The policy "always" covers an app that has run, and whose command cannot be launched again.
+	isCovered := m.options.Restart == RestartAlways && isClosed(m.started)
+	cannotStart := startErr != nil && !isCovered
+	failsDetach := m.failed() && t.Background.isAwaited()
+	switch {
+	case !m.again && (cannotStart || failsDetach):
+		return true
+	case request != nil, m.stopped:
+		return false
+	}
+	return t.planRestart(m)
+}
+
 // planRestart records the end of a member that has got no stop request, and applies the app's restart policy to it. An
 // app that exits beside its sidecar restarts without a new member. giveUp means that the run must end.
 func (t *together) planRestart(m *member) (giveUp bool) {

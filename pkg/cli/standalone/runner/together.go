@@ -251,19 +251,13 @@ func (t *together) live(m *member, i int, finish func()) {
 	m.result.err = errors.Join(m.result.err, r.close())
 	t.announcer.ended(r, m.result, request)
 	m.history = r.history
-	// The policy "always" also covers an app that has run, and whose command cannot be launched again.
-	endsRun := startErr != nil && (m.options.Restart != RestartAlways || !isClosed(m.started))
-	switch {
-	case !m.again && (endsRun || m.failed() && t.Background.isAwaited()):
+	if t.endsRun(m, startErr, request) {
 		finish()
 		return
-	case request != nil:
-		return
-	case !m.stopped && t.planRestart(m):
-		finish()
 	}
-	if !m.failed() && !m.restarts() && t.running.Load() > 1 {
-		r.markUp() // an app that has done its work before the others are up
+	hasDoneItsWork := request == nil && !m.failed() && !m.restarts()
+	if hasDoneItsWork && t.running.Load() > 1 {
+		r.markUp() // it may have ended before the others are up
 	}
 }
 
