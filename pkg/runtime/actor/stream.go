@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // The app opens the stream, so Dapr's names call the app's responses "requests".
@@ -160,7 +161,7 @@ func (s *eventStream) send(ctx context.Context, id string, out *toApp) (reply ch
 	case s.out <- out:
 		return reply, nil
 	case <-s.ended:
-		err = fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded)
+		err = errclass.AppAway.Mark(fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded))
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
@@ -250,7 +251,7 @@ func (s *eventStream) deactivate(ctx context.Context, actor Ref) error {
 		DeactivateRequest: &runtimev1.SubscribeActorEventsResponseDeactivateRequestAlpha1{Id: id, ActorType: actor.Type, ActorId: actor.ID},
 	}})
 	if errors.Is(err, errStreamEnded) { // the app may still run, and open another one
-		return fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded)
+		return errclass.AppAway.Mark(fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded))
 	}
 	return err
 }

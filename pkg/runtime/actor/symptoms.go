@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -26,7 +27,7 @@ func (b *Block) recordedCall(ctx context.Context, c host.Call) (*app.Response, e
 		failure = errors.New(actorexception.Text(resp.Data))
 	}
 	nothingToRecord := failure == nil && !b.o.Symptoms.Failing()
-	if nothingToRecord || errors.Is(ctx.Err(), context.Canceled) || reservedactor.Is(c.Type) {
+	if nothingToRecord || errors.Is(failure, errclass.AppAway) || errors.Is(ctx.Err(), context.Canceled) || reservedactor.Is(c.Type) {
 		return resp, err
 	}
 	s, item := symptom.Subject{Kind: symptom.Actor, Name: c.Type}, "the method "+method

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 )
@@ -146,6 +147,6 @@ func (b *Block) fireTimer(ctx context.Context, t *timer) {
 		ActorType: t.actor.Type, ActorId: t.actor.ID, Name: f.name, DueTime: f.dueTime, Period: f.period, Data: f.data, IsTimer: true,
 	}})
 	if err != nil && ctx.Err() == nil && !t.ended.Load() {
-		b.log.Warn("a firing of a timer has failed, and is not repeated", "actor", t.actor.String(), "name", f.name, "error", err)
+		b.log.Log(ctx, errclass.LevelOfAttempt(err), "a firing of a timer has failed, and is not repeated", "actor", t.actor.String(), "name", f.name, "error", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -137,7 +138,7 @@ var _ host.Handler = handler{}
 // Turn implements host.Handler.
 func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, err error) {
 	if ownCall := !c.Caller.Remote && c.Reminder == nil; !ownCall && h.o.Gate.Closed() && !h.o.Gate.Draining() {
-		return nil, fmt.Errorf("%w: its app is being stopped", host.ErrNotRun)
+		return nil, errclass.AppAway.Mark(fmt.Errorf("%w: its app is being stopped", host.ErrNotRun))
 	}
 	ctx = h.o.Gate.Pass(ctx)
 	h.beginTurn()
@@ -176,7 +177,7 @@ func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, er
 	}
 	h.noteRefusal(began, err)
 	if errors.Is(err, app.ErrUnhealthy) {
-		err = fmt.Errorf("%w: the app fails its health checks", host.ErrNotRun)
+		err = errclass.AppAway.Mark(fmt.Errorf("%w: the app fails its health checks", host.ErrNotRun))
 	}
 	return resp, err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -64,11 +65,12 @@ var (
 	ErrBusy = errors.New("the app is busy with other calls")
 )
 
-// unhealthyError is equal only to itself. A plain status would also match the same status in a response of the app,
+// unhealthyError matches no other status. A plain status would also match the same status in a response of the app,
 // which may have got it from another app.
 type unhealthyError struct{ error }
 
 func (e *unhealthyError) GRPCStatus() *status.Status { return status.Convert(e.error) }
+func (*unhealthyError) Is(target error) bool         { return target == errclass.AppAway }
 
 // Options configures a Channel.
 type Options struct {

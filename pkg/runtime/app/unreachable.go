@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 var (
@@ -23,8 +24,11 @@ var (
 
 type notListeningError struct{}
 
-func (notListeningError) Error() string        { return "the app is not listening" }
-func (notListeningError) Is(target error) bool { return target == ErrUnreachable }
+func (notListeningError) Error() string { return "the app is not listening" }
+
+func (notListeningError) Is(target error) bool {
+	return target == ErrUnreachable || target == errclass.AppAway
+}
 
 // NotSent reports whether a call has failed before the app could get any part of it. Such an attempt can be repeated
 // without harm, and must not count against the retries of an event, a job or a reminder.
@@ -61,8 +65,11 @@ func (c *Channel) notSent(cause error) error {
 		goroutine.Wake(c.port.suspect)
 	}
 	err := c.unreachable(cause)
+	if isAway(cause) {
+		err = errclass.AppAway.Mark(err)
+	}
 	if !errors.Is(cause, context.Canceled) && !isMismatch(cause) { // findMismatch logs a mismatch
-		c.unreachableLog.Do(func() { c.options.Logger.Warn(err.Error()) })
+		c.unreachableLog.Do(func() { c.options.Logger.Log(context.Background(), errclass.LevelOfAttempt(err), err.Error()) })
 	}
 	return err
 }

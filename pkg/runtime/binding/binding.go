@@ -327,7 +327,11 @@ func (b *Block) Invoke(ctx context.Context, name string, req contrib.InvokeReque
 			attempt.Metadata = make(map[string]string)
 		}
 		resp, err := c.output.Invoke(ctx, &attempt)
-		if errclass.SaysMissing(err) || isWrongFileName(err) {
+		looksUp := req.Operation == contrib.GetOperation || req.Operation == contrib.DeleteOperation
+		switch {
+		case errclass.SaysMissing(err) && looksUp: // For a write, it is the table or the bucket that is missing.
+			err = errclass.MarkMissing(err)
+		case errclass.SaysMissing(err), isWrongFileName(err):
 			err = errclass.Rejected.Mark(err)
 		}
 		return resp, err

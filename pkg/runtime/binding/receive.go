@@ -84,7 +84,7 @@ func (b *Block) keepReading(ctx context.Context, name string, in *binding) {
 		case ctx.Err() != nil:
 		case errors.Is(context.Cause(reading), errAppDown):
 			state.Set(errAppDown)
-			b.log.Warn(errAppDown.Error(), "component", name)
+			b.log.Info(errAppDown.Error(), "component", name)
 			_ = b.o.App.WaitListening(ctx) // the wait fails only if ctx ends
 		default: // the driver has asked for a restart
 			state.Set(context.Cause(reading))
@@ -113,7 +113,7 @@ func (b *Block) read(ctx context.Context, name string, in *binding, state *recei
 				return err
 			})
 			if err != nil && ctx.Err() == nil {
-				b.log.Warn("event failed", "component", name, "error", err)
+				b.log.Log(ctx, errclass.LevelOfAttempt(err), "event failed", "component", name, "error", err)
 			}
 			return response, err
 		})
@@ -230,7 +230,9 @@ func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Cont
 		if !unseen && !overloaded || isTimer {
 			return response, err
 		}
-		r.waitingLog.Do(func() { r.block.log.Warn("events wait for the app", "component", r.name, "error", err) })
+		r.waitingLog.Do(func() {
+			r.block.log.Log(ctx, errclass.LevelOfAttempt(err), "events wait for the app", "component", r.name, "error", err)
+		})
 		if overloaded {
 			excuses.Pause(ctx, load)
 		} else {

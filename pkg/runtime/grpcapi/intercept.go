@@ -201,9 +201,10 @@ func (s *Server) status(ctx context.Context, set *current, method string, err er
 	set.Errors.Count(cmp.Or(s.methods[method].errorCategory, "common"), e.Code)
 
 	// As in the HTTP API, failures of the sidecar or of a server behind it are
-	// warnings. Mistakes of the caller, cancelled calls and the calls of tools are not.
+	// warnings. Mistakes of the caller, harmless errors, cancelled calls and the calls of tools are not.
 	level := slog.LevelDebug
-	if e.HTTP >= http.StatusInternalServerError && ctx.Err() == nil && !isIntrospection(ctx) {
+	isFailure := e.HTTP >= http.StatusInternalServerError && !errclass.IsHarmless(err)
+	if isFailure && ctx.Err() == nil && !isIntrospection(ctx) {
 		level = slog.LevelWarn
 	}
 	if s.log.Enabled(ctx, level) {

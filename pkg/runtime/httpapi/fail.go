@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // fail writes, logs and counts an error. No other code does.
@@ -47,10 +48,11 @@ func (a *api) report(r *http.Request, route *Route, e *apierror.Error, err error
 	}
 	a.set.Errors.Count(cmp.Or(route.ErrorCategory, route.Group), e.Code)
 
-	// Failures of the sidecar or of a server behind it are warnings. Mistakes
-	// of the caller, cancelled calls, failed health checks and the requests of tools are not.
+	// Failures of the sidecar or of a server behind it are warnings. Mistakes of the caller, harmless errors,
+	// cancelled calls, failed health checks and the requests of tools are not.
 	level := slog.LevelDebug
-	if status >= http.StatusInternalServerError && !route.AlwaysAllowed && r.Context().Err() == nil && !introspection.Marked(r.Context()) {
+	isFailure := status >= http.StatusInternalServerError && !errclass.IsHarmless(err)
+	if isFailure && !route.AlwaysAllowed && r.Context().Err() == nil && !introspection.Marked(r.Context()) {
 		level = slog.LevelWarn
 	}
 	if a.o.Log.Enabled(r.Context(), level) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 const codeDirectInvoke = "ERR_DIRECT_INVOKE"
@@ -29,6 +30,9 @@ func errInvoke(target string, err error) *apierror.Error {
 	const format = "failed to invoke, id: %s, err: %w"
 	if admission.IsBusy(err) {
 		return admission.Relay(fmt.Errorf(format, target, withoutCode{err}))
+	}
+	if isRefusal(err) {
+		err = errclass.AppAway.Mark(err)
 	}
 	httpStatus := http.StatusInternalServerError
 	if status.Code(err) == codes.PermissionDenied {

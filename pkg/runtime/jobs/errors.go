@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
@@ -59,7 +60,7 @@ func (b *Block) failure(op operation, name string, err error) error {
 	code, reason := s.Code(), s.Message()
 	switch code {
 	case codes.NotFound: // SDKs expect Dapr's status for it
-		code, reason = codes.Internal, "job not found: "+name
+		return errclass.Missing.Mark(b.newError(op.code, http.StatusInternalServerError, codes.Internal, "failed to "+op.verb+" due to: job not found: "+name))
 	case codes.AlreadyExists:
 		reason = fmt.Sprintf("the job %q already exists: set overwrite to true to replace it", name)
 	case codes.Unknown:

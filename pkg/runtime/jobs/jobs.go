@@ -185,7 +185,11 @@ func (b *Block) Delete(ctx context.Context, name string) error {
 	case b.o.Scheduler == nil:
 		return b.errNoScheduler(deleting)
 	}
-	return b.failure(deleting, name, b.o.Scheduler.Delete(ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: b.o.Scheduler.JobMetadata()}))
+	err := b.o.Scheduler.Delete(ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: b.o.Scheduler.JobMetadata()})
+	if err == nil {
+		b.record(name, nil) // No success would ever end the symptom of a deleted job.
+	}
+	return b.failure(deleting, name, err)
 }
 
 // DeleteByPrefix deletes the jobs whose names have the prefix. An empty one deletes all jobs of the app.

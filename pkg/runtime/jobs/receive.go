@@ -28,6 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -121,7 +122,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	}
 	tracing.End(span, err)
 	if app.NotSent(err) || errors.Is(err, sessiondelivery.ErrNoAnswer) || err != nil && ctx.Err() != nil {
-		if errors.Is(err, app.ErrUnreachable) && !errors.Is(err, app.ErrNotListening) { // the app runs, so nothing else shows this
+		if errors.Is(err, app.ErrUnreachable) && !errors.Is(err, errclass.AppAway) { // the app runs, so nothing else shows this
 			b.record(name, err)
 		}
 		b.log.Debug(fmt.Sprintf("the job %q goes back to the scheduler: %v", name, err))

@@ -5,8 +5,12 @@ import (
 	"errors"
 	"strconv"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -33,8 +37,20 @@ func (t *Target) record(ctx context.Context, operation int, err error) {
 		return
 	}
 	item := strconv.Itoa(operation)
-	if t.isMistake(err) {
-		item = "" // a conflict of ETags is normal while anything else works
+	switch {
+	case r.as.Kind == symptom.Events && errors.Is(err, errclass.AppAway):
+		return
+	case r.as.Kind == symptom.Component && t.isNormalResult(err):
+		err = nil
+	case t.isMistake(err):
+		item = "" // a wrong request says nothing about the component while anything else works
 	}
 	r.in.Record(r.as, item, err)
+}
+
+// isNormalResult also recognizes the statuses with which search and vector stores say whether something exists.
+func (t *Target) isNormalResult(err error) bool {
+	code := status.Code(err)
+	tellsExistence := t.isMistake(err) && (code == codes.NotFound || code == codes.AlreadyExists)
+	return tellsExistence || errclass.IsNormalResult(err)
 }

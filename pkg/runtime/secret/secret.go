@@ -15,11 +15,13 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -43,6 +45,7 @@ type Options struct {
 type Block struct {
 	rules    *resiliency.Rules
 	log      *slog.Logger
+	symptoms *diagnostics.Recorder
 	spelling *nearmiss.Checker
 	metrics  *telemetry.ComponentMetrics
 	scopes   atomic.Pointer[scopes]
@@ -69,6 +72,9 @@ func New(o Options) *Block {
 		rules:   o.Rules,
 		log:     telemetry.Scope(o.Log, "dapr.runtime.processor.secret"),
 		metrics: newMetrics(o.Metrics, o.Namespace),
+	}
+	if o.Rules != nil {
+		b.symptoms = o.Rules.Symptoms
 	}
 	b.spelling = nearmiss.New(b.log, nearmiss.Names{Of: "the metadata of a request for a secret", Exact: []string{"version_id"}})
 	b.scopes.Store(new(scopes))
@@ -125,7 +131,7 @@ func (s *store) get(ctx context.Context, name string, metadata map[string]string
 	res, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (secretstores.GetSecretResponse, error) {
 		res, err := s.GetSecret(ctx, secretstores.GetSecretRequest{Name: name, Metadata: metadata})
 		if errclass.SaysMissing(err) {
-			err = errclass.Rejected.Mark(err)
+			err = errclass.MarkMissing(err)
 		}
 		return res, err
 	})
@@ -148,6 +154,9 @@ func (b *Block) Get(ctx context.Context, storeName, key string, metadata map[str
 		return nil, errName(storeName, key, err)
 	}
 	values, err := open.Component.get(ctx, key, metadata)
+	if errors.Is(err, errclass.Missing) { // The secret may be optional, or its name misspelled.
+		b.symptoms.Notify(notice.Notice{Kind: notice.Hint, Title: "the secret store " + storeName + " has no such secret", Cause: fmt.Sprintf("%.200q", key)})
+	}
 	if err != nil {
 		return nil, errGet(storeName, key, err)
 	}

@@ -141,7 +141,7 @@ func (r *Refusal) Error() string { return "the API server refused: " + r.Message
 func (r *Refusal) Is(target error) bool {
 	switch r.Status {
 	case http.StatusNotFound:
-		return target == errclass.Rejected
+		return target == errclass.Rejected || target == errclass.Missing
 	case http.StatusForbidden: // a Role can allow some names only
 		return target == errclass.Rejected
 	}

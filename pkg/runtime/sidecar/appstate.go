@@ -44,6 +44,7 @@ func (s *Sidecar) noteAppState(_ context.Context, state app.State) {
 		s.appOutage.Store(nil)
 		return
 	}
+	s.symptoms.Expect()
 	s.appOutage.Store(&symptom.Symptom{
 		Subject: symptom.Subject{Kind: symptom.AppDown, Reason: string(state)}, Since: time.Now(),
 		Error: s.app.Describe(state) + ", so new work goes to other replicas, or waits: check the app's log. " +

@@ -137,8 +137,11 @@ func (s *Sidecar) misspelledScopes(context.Context) (found []symptom.Symptom) {
 }
 
 // cutOffSubscriptions returns the subscriptions, input bindings and configuration stores whose problem has outlasted a
-// restart of their server.
+// restart of their server. They pause while the app is down, which lastingAppOutage reports.
 func (s *Sidecar) cutOffSubscriptions(context.Context) (found []symptom.Symptom) {
+	if s.appOutage.Load() != nil {
+		return nil
+	}
 	for _, e := range notreceiving.Read(s.describe().GetExtendedMetadata()) {
 		if time.Since(e.Since) >= symptom.Patience {
 			subject := symptom.Subject{Kind: symptom.NotReceiving, Name: e.Component, Topic: e.Topic}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
@@ -49,6 +50,9 @@ func (o operation) fail(subject string, err error) error {
 	case codes.NotFound:
 		if o == terminating || o == purging {
 			return errNotFound(subject)
+		}
+		if o != raising { // That event is lost.
+			return errclass.Missing.Mark(e)
 		}
 	case codes.AlreadyExists, codes.InvalidArgument, codes.PermissionDenied:
 		e.HTTP, e.GRPC = cause.HTTP, cause.GRPC

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/standby"
@@ -145,7 +146,8 @@ func (b *Block) blameUnreadyApp(err error) error {
 	if why == "" {
 		return err
 	}
-	return apierror.New(workflowapi.CodeNoWorker, http.StatusServiceUnavailable, codes.Unavailable, "a worker of the app %s is connected, but %s; %s", b.o.AppID, why, remedy)
+	away := errclass.AppAway.Mark(errors.New(why))
+	return apierror.New(workflowapi.CodeNoWorker, http.StatusServiceUnavailable, codes.Unavailable, "a worker of the app %s is connected, but %w; %s", b.o.AppID, away, remedy)
 }
 
 func (b *Block) explainStandby(state app.State, status standby.Status) string {

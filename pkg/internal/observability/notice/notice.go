@@ -26,6 +26,9 @@ const (
 	// Hint has the same fields, but may describe a healthy app.
 	Failure Kind = "failure"
 	Hint    Kind = "hint"
+	// Unreached has the same fields, for a call that has not reached the app with the Name because that is starting,
+	// stopping, down or unhealthy.
+	Unreached Kind = "unreached"
 	// Lasting has a Symptom that has just appeared.
 	Lasting Kind = "lasting"
 	// Outage has the Name of something that the app uses and that cannot work, such as "actors". The log has the cause.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -60,7 +61,11 @@ func (m marked) Unwrap() error { return m.error }
 
 func (m marked) Is(target error) bool { return target == m.mark }
 
-const reasonFull = "ACTOR_FULL"
+const (
+	reasonFull = "ACTOR_FULL"
+	// reasonAppAway follows the reason of ErrNotRun, which older sidecars know, if the error is marked with errclass.AppAway.
+	reasonAppAway = "ACTOR_APP_AWAY"
+)
 
 // kinds are the errors that keep their meaning between sidecars: the reason is in the details of the status.
 var kinds = []struct {
@@ -118,6 +123,9 @@ func toPeer(c *Call, err error) error {
 		if k.reason == admission.Code { // an older sidecar knows only the second reason
 			details = append(details, &errdetails.ErrorInfo{Reason: reasonFull, Domain: "dapr.io"})
 		}
+		if errors.Is(err, errclass.AppAway) {
+			details = append(details, &errdetails.ErrorInfo{Reason: reasonAppAway, Domain: "dapr.io"})
+		}
 		if s, detailsErr := status.New(k.code, text).WithDetails(details...); detailsErr == nil {
 			return s.Err()
 		}
@@ -132,10 +140,18 @@ func fromPeer(ctx context.Context, err error) error {
 	if text := s.Message(); text == methodPrefix+ErrMoved.Error() || text == ErrMoved.Error() {
 		return peerError{marked{err, ErrMoved}}
 	}
+	var reasons []string
 	for _, detail := range s.Details() {
 		info, _ := detail.(*errdetails.ErrorInfo)
+		reasons = append(reasons, info.GetReason())
+	}
+	for _, reason := range reasons {
 		for _, k := range kinds {
-			if info.GetReason() == k.reason {
+			switch {
+			case reason != k.reason:
+			case slices.Contains(reasons, reasonAppAway):
+				return awayError{peerError{marked{err, k.err}}}
+			default:
 				return peerError{marked{err, k.err}}
 			}
 		}
@@ -159,6 +175,11 @@ type peerError struct{ marked }
 
 // GRPCStatus keeps the message, to which package status would add the code.
 func (e peerError) GRPCStatus() *status.Status { return status.Convert(e.error) }
+
+// awayError is a peerError that also matches errclass.AppAway.
+type awayError struct{ peerError }
+
+func (e awayError) Is(target error) bool { return target == errclass.AppAway || e.peerError.Is(target) }
 
 // unreachable reports whether the connection to a sidecar has failed, or that sidecar demands another secret.
 func unreachable(err error) bool {

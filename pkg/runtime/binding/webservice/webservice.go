@@ -96,6 +96,10 @@ func (d *driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bind
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, fmt.Errorf("the response has more than %d bytes: raise maxResponseBodySize", large.Limit)
 	}
+	looksUp := req.Operation == bindings.GetOperation || req.Operation == bindings.DeleteOperation
+	if looksUp && resp != nil && resp.Metadata["statusCode"] == "404" {
+		err = errclass.Missing.Mark(err)
+	}
 	failed, ofURL := errors.AsType[*url.Error](err)
 	if ofURL && failed.Op == "parse" { // the component's URL is valid, so the call's path is not
 		failed.Err = errclass.Mistake.Mark(failed.Err)

@@ -61,11 +61,12 @@ func Unmark(err error) error {
 
 type marked struct {
 	error
-	class Class
+	// mark is a Class or a Harmless.
+	mark error
 }
 
 func (m *marked) Unwrap() error        { return m.error }
-func (m *marked) Is(target error) bool { return target == m.class }
+func (m *marked) Is(target error) bool { return target == m.mark }
 
 // Of returns the class of an error, which may be nil. If the error has several marks, those that blame the target win.
 func Of(err error) Class {

@@ -93,7 +93,7 @@ func (s *store) GetSecret(_ context.Context, req secretstores.GetSecretRequest) 
 	}
 	keys, found := secrets[req.Name]
 	if !found {
-		return secretstores.GetSecretResponse{}, errclass.Rejected.Mark(fmt.Errorf("secret %s not found", req.Name))
+		return secretstores.GetSecretResponse{}, errclass.MarkMissing(fmt.Errorf("secret %s not found", req.Name))
 	}
 	return secretstores.GetSecretResponse{Data: maps.Clone(keys)}, nil
 }

@@ -85,7 +85,7 @@ func firstReason(ctx context.Context, all actors.Sidecars, sub topics.Subscriber
 }
 
 // whyStopped says why the backlog of a subscriber does not move. It returns "" if the backlog moves, if that is not
-// known, or if a symptom of the app says the same.
+// known, or if the state or a symptom of the app says the same.
 func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 	w, row := sub.Waiting, s.row(sub.AppID)
 	switch {
@@ -106,7 +106,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 	}
 	why := "no sidecar of " + sub.AppID + " reads this topic"
 	for _, sidecar := range row.Sidecars {
-		if sidecar.Report == nil || isRecent(sidecar.Started) {
+		if sidecar.Report == nil || sidecar.Report.AppIsDown || isRecent(sidecar.Started) {
 			return ""
 		}
 		for _, own := range sidecar.Report.Subscriptions {

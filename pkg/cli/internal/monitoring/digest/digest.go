@@ -105,6 +105,12 @@ func (d *Digest) take(app *runner.RunOptions, n notice.Notice) {
 	case notice.Failure, notice.Hint:
 		n.Remedy = cmp.Or(n.Remedy, d.suggestApp(n.Name))
 		d.show(ofNotice(app.AppID, n))
+	case notice.Unreached:
+		// The run reports an app of its own that fails to start. Nobody else may notice another app's wrong port.
+		if callee := d.app(n.Name); callee == nil || len(callee.Command) == 0 {
+			n.Kind = notice.Hint
+			d.show(ofNotice(app.AppID, n))
+		}
 	case notice.Lasting:
 		if n.Symptom != nil && d.isNews(app, *n.Symptom) {
 			d.show(ofSymptom(app.AppID, *n.Symptom))

@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -353,6 +354,8 @@ func (e *event) logRetry(f failure) {
 	switch {
 	case errors.Is(err, errRetry), errors.Is(err, eventtarget.ErrNoInstance) && f.count < quietAwaits:
 		e.log(slog.LevelDebug, "event is sent again", "reason", err)
+	case errors.Is(err, errclass.AppAway):
+		e.logLimited(slog.LevelInfo, "event is sent again", "error", err)
 	case unusable(err):
 		e.warn("event is sent again, but will fail until the Subscription changes: correct its rule, or give it a deadLetterTopic", "error", err)
 	case errors.Is(err, eventtarget.ErrUnavailable):
@@ -366,13 +369,13 @@ func (e *event) logRetry(f failure) {
 	}
 }
 
-// warn logs a warning about the event. Every event of a topic can cause the same warning, so warnings above a rate
-// limit get the debug level.
-func (e *event) warn(message string, args ...any) {
-	level := slog.LevelDebug
-	withinLimit := e.consumer.warnLimit.Allow()
-	if withinLimit {
-		level = slog.LevelWarn
+func (e *event) warn(message string, args ...any) { e.logLimited(slog.LevelWarn, message, args...) }
+
+// logLimited logs a line about the event. Every event of a topic can cause the same line, so those above a rate limit
+// get the debug level.
+func (e *event) logLimited(level slog.Level, message string, args ...any) {
+	if !e.consumer.warnLimit.Allow() {
+		level = slog.LevelDebug
 	}
 	e.log(level, message, args...)
 }

@@ -189,7 +189,7 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 	}
 	if errors.Is(cause, errAppUnavailable) {
 		status.Set(cause)
-		c.report.Log.Warn("the app is away, so its events wait at the broker", "component", c.broker.Name, "topic", c.topic)
+		c.report.Log.Info("the app is away, so its events wait at the broker", "component", c.broker.Name, "topic", c.topic)
 		_ = c.manager.o.App.WaitListening(ctx) // the wait fails only if ctx ends
 		return
 	}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // slowHandler is how long the app may work without finishing any event before the sidecar's diagnostics report the
@@ -61,7 +63,9 @@ func (e *event) recordFailure(err error) {
 	c := e.consumer
 	c.progress.failure.Store(&err)
 	backPressure := errors.Is(err, eventtarget.ErrBacklog) && c.queues.stoppedFor(e.ticket) < symptom.Patience
-	if !backPressure {
+	// The failures that have opened a circuit breaker say more than its refusals.
+	unsent := errors.Is(err, errclass.AppAway) || errors.Is(err, resiliency.ErrRefused)
+	if !backPressure && !unsent {
 		c.report.Symptoms.Record(c.subject(), e.ID(), err)
 	}
 }

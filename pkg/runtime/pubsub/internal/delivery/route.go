@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
@@ -87,7 +88,7 @@ func (m *Manager) confirmListed(ctx context.Context, s *subscription.Subscriptio
 	case err != nil:
 		return fmt.Errorf("%w: the app does not say whether it still has this subscription: %w", errOutdated, err)
 	case !m.o.Subscriptions.Lists(s):
-		return fmt.Errorf("%w: the app has changed its subscription", errOutdated)
+		return errclass.AppAway.Mark(fmt.Errorf("%w: the app has changed its subscription", errOutdated))
 	}
 	return nil
 }
