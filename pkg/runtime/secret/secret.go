@@ -160,6 +160,7 @@ func (b *Block) Get(ctx context.Context, storeName, key string, metadata map[str
 	if err != nil {
 		return nil, errGet(storeName, key, err)
 	}
+	b.symptoms.Served(values)
 	return values, nil
 }
 
@@ -180,6 +181,9 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, metadata map[stri
 	}
 	readable := maps.Clone(res.Data) // the original can belong to the driver
 	maps.DeleteFunc(readable, func(key string, _ map[string]string) bool { return !limits.allow(storeName, key, s.names) })
+	for _, values := range readable {
+		b.symptoms.Served(values)
+	}
 	return readable, nil
 }
 

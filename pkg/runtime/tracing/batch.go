@@ -3,6 +3,7 @@ package tracing
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,8 +33,8 @@ type batch struct {
 }
 
 // newBatch starts a batch. to names the exporter's server in the log.
-func newBatch(e sdktrace.SpanExporter, to string, log *slog.Logger) *batch {
-	r := &reportingExporter{SpanExporter: e, to: to, log: log}
+func (t *Tracer) newBatch(e sdktrace.SpanExporter, to string) *batch {
+	r := &reportingExporter{SpanExporter: e, to: to, log: t.o.Log, hide: t.o.Hide}
 	return &batch{SpanProcessor: sdktrace.NewBatchSpanProcessor(r, sdktrace.WithBatchTimeout(sendEvery), sdktrace.WithMaxQueueSize(mostWaiting)), exporter: r}
 }
 
@@ -70,6 +71,7 @@ type reportingExporter struct {
 	sdktrace.SpanExporter
 	to            string
 	log           *slog.Logger
+	hide          func(string) string
 	waiting, lost atomic.Int64
 	failed        atomic.Bool
 }
@@ -92,7 +94,7 @@ func (e *reportingExporter) send(ctx context.Context, spans []sdktrace.ReadOnlyS
 	if lost := e.lost.Swap(0); lost > 0 {
 		e.log.Warn("traces are incomplete, because a server takes them too slowly: lower spec.tracing.samplingRate", "lostSpans", lost)
 	}
-	err := e.SpanExporter.ExportSpans(ctx, spans)
+	err := e.SpanExporter.ExportSpans(ctx, e.withoutSecrets(spans))
 	if failed := err != nil; e.failed.Swap(failed) != failed {
 		if failed {
 			e.log.Warn("traces are lost until "+e.to+" accepts them", "error", err)
@@ -101,3 +103,25 @@ func (e *reportingExporter) send(ctx context.Context, spans []sdktrace.ReadOnlyS
 		}
 	}
 }
+
+// withoutSecrets returns the spans with Options.Hide applied to their errors. No request waits for an exporter.
+func (e *reportingExporter) withoutSecrets(spans []sdktrace.ReadOnlySpan) []sdktrace.ReadOnlySpan {
+	if e.hide == nil {
+		return spans
+	}
+	spans = slices.Clone(spans)
+	for i, span := range spans {
+		if status := span.Status(); status.Description != "" {
+			status.Description = e.hide(status.Description)
+			spans[i] = withStatus{span, status}
+		}
+	}
+	return spans
+}
+
+type withStatus struct {
+	sdktrace.ReadOnlySpan
+	status sdktrace.Status
+}
+
+func (s withStatus) Status() sdktrace.Status { return s.status }

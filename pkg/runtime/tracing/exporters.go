@@ -35,14 +35,14 @@ func (t *Tracer) batches(ctx context.Context, spec resource.Tracing, app *sdkres
 	name, _ := app.Set().Value("service.name")
 	endpoint := &zipkin.Endpoint{ServiceName: name.AsString()}
 	if spec.Stdout {
-		all = append(all, newBatch(&zipkinExporter{app: endpoint, post: t.toLog}, "the log", t.o.Log))
+		all = append(all, t.newBatch(&zipkinExporter{app: endpoint, post: t.toLog}, "the log"))
 	}
 	if address := spec.Zipkin.EndpointAddress; address != "" {
-		all = append(all, newBatch(&zipkinExporter{app: endpoint, post: toServer(address), localContent: spec.RecordMessages == nil}, address, t.o.Log))
+		all = append(all, t.newBatch(&zipkinExporter{app: endpoint, post: toServer(address), localContent: spec.RecordMessages == nil}, address))
 	}
 	if address := spec.Zipkin.EndpointAddress; t.mayUseLocalStore(spec) {
 		// In a queue of their own, these spans cannot displace those that a user's Zipkin is to get.
-		local := newBatch(localStoreExporter{&zipkinExporter{app: endpoint, post: toServer(address)}}, address, t.o.Log)
+		local := t.newBatch(localStoreExporter{&zipkinExporter{app: endpoint, post: toServer(address)}}, address)
 		local.unsampled = true
 		all = append(all, local)
 	}
@@ -51,7 +51,7 @@ func (t *Tracer) batches(ctx context.Context, spec resource.Tracing, app *sdkres
 		t.o.Log.Error("traces are not sent to the collector", "error", err)
 	}
 	if collector != nil {
-		all = append(all, newBatch(collector, cmp.Or(spec.Otel.EndpointAddress, "the collector"), t.o.Log))
+		all = append(all, t.newBatch(collector, cmp.Or(spec.Otel.EndpointAddress, "the collector")))
 	}
 	return all
 }

@@ -33,7 +33,9 @@ type Options struct {
 	Env resource.Env
 	// InCluster says that the sidecar runs in Kubernetes mode, where spans have messages only if the Configuration asks.
 	InCluster bool
-	Log       *slog.Logger
+	// Hide removes secrets from the error of a span before that is exported. It may be nil.
+	Hide func(string) string
+	Log  *slog.Logger
 }
 
 // Tracer makes spans. A nil Tracer makes none. It is safe for concurrent use.

@@ -1,5 +1,5 @@
 // Package diagnostics remembers what has failed last in a sidecar, how often and since when, and serves the part of that
-// which has lasted. It keeps nothing for work that succeeds.
+// which has lasted. Of work that succeeds, it keeps only the secrets that the app has read, to hide them in all of that.
 package diagnostics
 
 import (
@@ -39,6 +39,7 @@ type Recorder struct {
 	// those of the kind Refused instead, which no other work has to look for.
 	failing, refusing atomic.Int64
 	components        atomic.Pointer[map[string]bool]
+	secrets           servedSecrets
 
 	mu     sync.RWMutex
 	byKind map[symptom.Kind]map[symptom.Subject]*failures

@@ -10,8 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
-// Watch returns a logger that writes to log, and records its errors. So a driver or a block that keeps failing has a
-// symptom even if it knows no Recorder.
+// Watch returns a logger that writes to log without the served secrets, and records its errors. So a driver or a block
+// that keeps failing has a symptom even if it knows no Recorder.
 func (r *Recorder) Watch(log *slog.Logger) *slog.Logger {
 	return slog.New(watcher{Handler: log.Handler(), recorder: r})
 }
@@ -35,6 +35,9 @@ func (w watcher) WithGroup(name string) slog.Handler {
 
 // Handle implements slog.Handler.
 func (w watcher) Handle(ctx context.Context, record slog.Record) error {
+	if w.recorder.Hides() && mayQuoteError(record) {
+		record = w.recorder.hideIn(record)
+	}
 	if record.Level >= slog.LevelWarn {
 		w.recorder.Expect()
 	}
@@ -64,4 +67,28 @@ func (w watcher) Handle(ctx context.Context, record slog.Record) error {
 	record.Attrs(read)
 	w.recorder.Record(s, "", errors.New(text))
 	return w.Handler.Handle(ctx, record)
+}
+
+// mayQuoteError is false for the lines that healthy requests cause, which have the level info and no error.
+func mayQuoteError(record slog.Record) bool {
+	found := record.Level != slog.LevelInfo
+	record.Attrs(func(a slog.Attr) bool {
+		found = found || a.Key == "error" || a.Key == "reason"
+		return !found
+	})
+	return found
+}
+
+// hideIn returns a copy of a record without the served secrets in its message and its attributes.
+func (r *Recorder) hideIn(record slog.Record) slog.Record {
+	clean := slog.NewRecord(record.Time, record.Level, r.Hide(record.Message), record.PC)
+	record.Attrs(func(a slog.Attr) bool {
+		text := a.Value.Resolve().String()
+		if hidden := r.Hide(text); hidden != text {
+			a.Value = slog.StringValue(hidden)
+		}
+		clean.AddAttrs(a)
+		return true
+	})
+	return clean
 }

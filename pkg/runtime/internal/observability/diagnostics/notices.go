@@ -78,10 +78,10 @@ func (r *Recorder) Notify(n notice.Notice) {
 	n.Cause = grpcPrefix.ReplaceAllString(n.Cause, "")
 	// These quote the app's errors. In the other fields, a path or an ID could be taken for a key.
 	for _, text := range []*string{&n.Cause, &n.Explains} {
-		*text = secrettext.MaskOutput(fmt.Sprintf("%.*s", maxStored, *text))
+		*text = secrettext.MaskOutput(r.Hide(fmt.Sprintf("%.*s", maxStored, *text)))
 	}
 	for _, text := range []*string{&n.Title, &n.ErrorType, &n.Cause, &n.At, &n.Remedy, &n.Variant, &n.Explains} {
-		*text = shown(fmt.Sprintf("%.*s", maxStored, *text))
+		*text = r.shown(fmt.Sprintf("%.*s", maxStored, *text))
 	}
 	message, _ := json.Marshal(n) // it has only texts, numbers and recent times
 	r.notifier.log.Warn(string(message))

@@ -81,7 +81,8 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 		if s.Kind == symptom.Refused && slices.ContainsFunc(all, func(other symptom.Symptom) bool { return explainsRefusal(other, s) }) {
 			continue
 		}
-		s.Name, s.Error = shown(s.Name), shown(s.Error)
+		s.Name = r.shown(s.Name)
+		s.Error = r.shown(s.Error)
 		report.Symptoms = append(report.Symptoms, s)
 	}
 	slices.SortFunc(report.Symptoms, func(a, b symptom.Symptom) int {
@@ -93,14 +94,14 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 		report.Subscriptions = r.subscriptions()
 	}
 	for i, s := range report.Subscriptions {
-		report.Subscriptions[i].Error = shown(s.Error)
+		report.Subscriptions[i].Error = r.shown(s.Error)
 	}
 	return report
 }
 
-// shown returns one line, because an error can quote the error page of an app.
-func shown(text string) string {
-	return fmt.Sprintf("%.*s", maxShown, strings.Join(strings.Fields(credential.Mask(text)), " "))
+// shown returns one line without secrets, because an error can quote the error page of an app.
+func (r *Recorder) shown(text string) string {
+	return fmt.Sprintf("%.*s", maxShown, strings.Join(strings.Fields(credential.Mask(r.Hide(text))), " "))
 }
 
 func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {

@@ -14,6 +14,11 @@ import (
 // SetComponents replaces the names of the app's components. The caller must not change the map afterwards.
 func (r *Recorder) SetComponents(names map[string]bool) { r.components.Store(&names) }
 
+func (r *Recorder) isComponent(name string) bool {
+	known := r.components.Load()
+	return known != nil && (*known)[name]
+}
+
 // Refusing reports whether recording an accepted request can have an effect.
 func (r *Recorder) Refusing() bool { return r != nil && r.refusing.Load() > 0 }
 
@@ -24,7 +29,7 @@ func (r *Recorder) RecordRequest(operation, component string, err error, relayed
 	if r == nil {
 		return
 	}
-	if known := r.components.Load(); known == nil || !(*known)[component] {
+	if !r.isComponent(component) {
 		component = ""
 	}
 	s := symptom.Subject{Kind: symptom.Refused, Name: component, Reason: operation}
@@ -61,7 +66,7 @@ func (r *Recorder) warnOfRefusals(all []symptom.Symptom, warned map[symptom.Subj
 		}
 		current[s.Subject] = true
 		if !warned[s.Subject] {
-			r.log.Warn("the API keeps refusing requests", "operation", s.Reason, "component", s.Name, "error", shown(s.Error))
+			r.log.Warn("the API keeps refusing requests", "operation", s.Reason, "component", s.Name, "error", r.shown(s.Error))
 		}
 	}
 	return current
