@@ -109,6 +109,17 @@ type Event struct {
 	MaybeDone bool `json:"maybeDone,omitempty"`
 	// Origin is nil unless the event is known to be a dead letter.
 	Origin *Origin `json:"origin,omitempty"`
+	// Failure is nil unless the event is waiting, and the responding sidecar has failed to deliver it.
+	Failure *Failure `json:"failure,omitempty"`
+}
+
+// Failure describes the last failed attempt to deliver a waiting event.
+type Failure struct {
+	// Attempts is how often the event has failed, on all replicas if the broker counts its deliveries.
+	Attempts int       `json:"attempts"`
+	Time     time.Time `json:"time"`
+	// Reason is one line without the secrets that the sidecar knows. It ends with the start of an HTTP app's response.
+	Reason string `json:"reason"`
 }
 
 // Origin says where a dead letter comes from. What is not known is empty.
@@ -119,6 +130,8 @@ type Origin struct {
 	// Answer is the start of the body with which an HTTP app has failed the event. The message of a gRPC app is
 	// part of Reason.
 	Answer string `json:"answer,omitempty"`
+	// Attempts is how often the event has failed.
+	Attempts int `json:"attempts,omitempty"`
 }
 
 // Summary returns the reason and the start of the response, as one line.

@@ -55,15 +55,42 @@ func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
 		return p, err
 	}
 	p.AppID = sub.AppID
-	for _, via := range sub.via { // the scopes of some may forbid the topic
-		p.Page, err = sidecars.Ask(ctx, via, func(c sidecarapi.Client) (topicapi.Page, error) {
-			return c.TopicEvents(ctx, sub.PubSub, sub.Topic, p.Of, sub.Consumer, q.After, cmp.Or(q.Limit, topicapi.DefaultLimit))
-		})
-		if err == nil {
-			break
+	read := func(c sidecarapi.Client) (topicapi.Page, error) {
+		return c.TopicEvents(ctx, sub.PubSub, sub.Topic, p.Of, sub.Consumer, q.After, cmp.Or(q.Limit, topicapi.DefaultLimit))
+	}
+	for i, via := range sub.via { // the scopes of some may forbid the topic
+		if p.Page, err = sidecars.Ask(ctx, via, read); err != nil {
+			continue
 		}
+		if others := sub.via[i+1:]; p.Of == topicapi.Waiting && len(p.Events) > 0 {
+			pages, _ := sidecars.AskAll(ctx, others[:min(len(others), maxOtherReplicas)], read) // The events are useful without their failures.
+			mergeFailures(p.Events, pages)
+		}
+		break
 	}
 	return p, err
+}
+
+// maxOtherReplicas limits the further replicas that Peek asks for the failures of waiting events.
+const maxOtherReplicas = 9
+
+// mergeFailures gives each event the latest of the failures that the replicas know. Each knows only its own attempts.
+func mergeFailures(events []topicapi.Event, others []topicapi.Page) {
+	byPosition := make(map[string]*topicapi.Event, len(events))
+	for i := range events {
+		byPosition[events[i].Position] = &events[i]
+	}
+	for _, page := range others {
+		for _, other := range page.Events {
+			e := byPosition[other.Position]
+			if e == nil || other.Failure == nil {
+				continue
+			}
+			if e.Failure == nil || other.Failure.Time.After(e.Failure.Time) {
+				e.Failure = other.Failure
+			}
+		}
+	}
 }
 
 // Find returns the one subscriber of the selected topic, or with deadLetters the one whose dead letters are

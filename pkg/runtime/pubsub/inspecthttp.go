@@ -181,6 +181,9 @@ func (b *Block) peek(r *http.Request, br *broker.Broker, in Inspector) (any, err
 	switch of := httpapi.Query(r, "of"); of {
 	case "", topicapi.Waiting:
 		consumerID := cmp.Or(httpapi.Query(r, "consumer"), br.ConsumerID)
+		if own := b.delivery.ConsumersOf(br)[topic]; len(own) > 0 && consumerID == br.ConsumerID {
+			p.Consumer = own[0] // The consumers of a topic share their diagnostics.
+		}
 		if _, only := b.heldByBroadcasts(br, topic); only && consumerID == br.ConsumerID {
 			err = inspect.Peek(br, topic, in.Stored(ctx, br.Prefix+topic, after), p)
 			break

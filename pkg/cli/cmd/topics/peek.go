@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"encoding/base64"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,8 +16,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// shownData is how many characters of an event's data a table has.
-const shownData = 80
+// A table has shownData characters of an event's data, and shownReason of the reason for its last failure.
+const shownData, shownReason = 80, 200
 
 func newCmdPeek(opts *options) *cobra.Command {
 	var q topics.Query
@@ -27,6 +28,8 @@ func newCmdPeek(opts *options) *cobra.Command {
 		Long: `Read the events that wait for a subscriber, or its dead letters, the oldest first. Nothing
 is consumed. A topic without a subscriber shows its dead letters if it is the dead-letter
 topic of one subscription, and otherwise all events that the broker has.
+
+An event that the subscriber has failed has its number of attempts and the last reason.
 
 The table shortens the data; --output json is exact.`,
 		Example: `  dapr topics peek orders --app-id shop
@@ -92,19 +95,32 @@ func (opts *options) showPage(page topics.Page) error {
 		opts.Status.Info("No %s found in the topic %s.", what, printable.Line(opts.selection.Topic))
 		return nil
 	}
-	t := cmdutil.Table{Headers: []string{"POSITION", "ID", "TIME", "TRACE ID", "FROM TOPIC", "FAILED BY", "REASON", "NOTE", "DATA"}}
+	t := cmdutil.Table{Headers: []string{"POSITION", "ID", "TIME", "TRACE ID", "FROM TOPIC", "FAILED BY", "ATTEMPTS", "REASON", "NOTE", "DATA"}}
 	for _, e := range page.Events {
 		var origin topicapi.Origin
 		if e.Origin != nil {
 			origin = *e.Origin
 		}
+		reason, attempts := origin.Summary(), origin.Attempts
+		if e.Failure != nil {
+			reason, attempts = shorten(e.Failure.Reason, shownReason), e.Failure.Attempts
+		}
 		note := ""
 		if e.MaybeDone {
 			note = "maybe done"
 		}
-		t.Rows = append(t.Rows, []string{e.Position, e.ID, e.Time.Local().Format(time.DateTime), e.TraceID, origin.Topic, origin.AppID, origin.Summary(), note, shortData(e)})
+		t.Rows = append(t.Rows, []string{
+			e.Position, e.ID, e.Time.Local().Format(time.DateTime), e.TraceID, origin.Topic, origin.AppID, unlessZero(attempts), reason, note, shortData(e),
+		})
 	}
 	return t.Write(opts.IOStreams.Out)
+}
+
+func unlessZero(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.Itoa(n)
 }
 
 func shortData(e topicapi.Event) string {
@@ -112,8 +128,12 @@ func shortData(e topicapi.Event) string {
 	if e.Binary != nil {
 		data = "base64:" + base64.StdEncoding.EncodeToString(e.Binary)
 	}
-	if runes := []rune(strings.TrimSpace(data)); len(runes) > shownData {
-		return string(runes[:shownData-1]) + "…"
+	return shorten(data, shownData)
+}
+
+func shorten(text string, characters int) string {
+	if runes := []rune(strings.TrimSpace(text)); len(runes) > characters {
+		return string(runes[:characters-1]) + "…"
 	}
-	return data
+	return text
 }

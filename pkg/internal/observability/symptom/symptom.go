@@ -126,6 +126,9 @@ type Symptom struct {
 	Count int       `json:"count,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 	Last  time.Time `json:"last,omitzero"`
+	// Attempts is how often the event with the last Error has failed, on all replicas if its broker counts that. It is
+	// zero for other work.
+	Attempts int `json:"attempts,omitempty"`
 	// Instance is the ID of a workflow instance that shows the symptom, or "".
 	Instance string `json:"instance,omitempty"`
 }

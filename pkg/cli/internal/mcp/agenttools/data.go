@@ -103,9 +103,13 @@ func describeEvent(e topicapi.Event) any {
 	if len(origin.Answer) > keptResponse-utf8.UTFMax {
 		origin.Answer += "…" // the redactor then drops what may be the start of a secret
 	}
+	if e.Failure != nil {
+		origin.Reason, origin.Attempts = e.Failure.Reason, e.Failure.Attempts
+	}
 	return object{
 		"position", e.Position, "id", e.ID, "time", e.Time, "source", e.Source, "trace", e.TraceID,
-		"failedApp", origin.AppID, "reason", origin.Reason, "response", origin.Answer, "data", payload(slices.Concat(e.Data, e.Binary)),
+		"failedApp", origin.AppID, "reason", origin.Reason, "response", origin.Answer, "attempts", origin.Attempts,
+		"data", payload(slices.Concat(e.Data, e.Binary)),
 	}
 }
 

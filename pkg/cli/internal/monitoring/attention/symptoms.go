@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,7 +36,7 @@ func (a App) symptoms() (all []symptom.Symptom) {
 				merged.Since = s.Since
 			}
 			if s.Last.After(merged.Last) {
-				merged.Last, merged.Error = s.Last, s.Error
+				merged.Last, merged.Error, merged.Attempts = s.Last, s.Error, s.Attempts
 			}
 		}
 	}
@@ -105,6 +106,9 @@ func ago(t time.Time) string { return max(time.Since(t), 0).Round(time.Second).S
 func lastError(s symptom.Symptom) string {
 	if s.Last.IsZero() {
 		return "Since " + ago(s.Since) + ": " + s.Error
+	}
+	if s.Attempts > 0 {
+		return "Last error, " + ago(s.Last) + ", in attempt " + strconv.Itoa(s.Attempts) + " of its event: " + s.Error
 	}
 	return "Last error, " + ago(s.Last) + ": " + s.Error
 }

@@ -77,6 +77,7 @@ func ofLog(app string, fields map[string]string) problem {
 		message = "a resource is ignored: " + mistake
 	}
 	cause := secrettext.MaskOutput(oneLine(cmp.Or(fields["error"], fields["reason"]))) // as in a notice, which it may repeat
+	cause = joined(cause, oneLine(fields["response"]))                                 // as in a symptom
 	// What follows the first colon is a cause too.
 	title, _, _ := strings.Cut(message, ": ")
 	p := problem{
@@ -94,7 +95,7 @@ func attributes(fields map[string]string) string {
 	host, _ := os.Hostname() // the field instance has it, unless the line is about a workflow
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
-		isCommon := slices.Contains([]string{"time", "level", "msg", "app_id", "scope", "type", "ver", "error", "reason"}, key)
+		isCommon := slices.Contains([]string{"time", "level", "msg", "app_id", "scope", "type", "ver", "error", "reason", "response"}, key)
 		if !isCommon && fields[key] != "" && (key != "instance" || fields[key] != host) {
 			all = append(all, key+" "+fields[key])
 		}

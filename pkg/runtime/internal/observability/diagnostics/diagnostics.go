@@ -65,7 +65,16 @@ type streak struct {
 	err         string
 	// urgent makes it a symptom from its first failure.
 	urgent bool
+	// attempts and overdue are set by NoteRetry. The next failure clears overdue.
+	attempts int
+	overdue  time.Time
 }
+
+func (s *streak) symptom(of symptom.Subject) symptom.Symptom {
+	return symptom.Symptom{Subject: of, Error: s.err, Count: s.count, Attempts: s.attempts, Since: s.since, Last: s.last}
+}
+
+func (s *streak) isOverdue(now time.Time) bool { return !s.overdue.IsZero() && now.After(s.overdue) }
 
 func (s *streak) add(err string, now time.Time) {
 	if s.count == 0 || now.Sub(s.last) > keepFailures && !s.urgent {
@@ -73,6 +82,7 @@ func (s *streak) add(err string, now time.Time) {
 	}
 	s.count++
 	s.last, s.err = now, err
+	s.overdue = time.Time{}
 }
 
 // New returns a Recorder that warns of settings in log.
@@ -132,7 +142,10 @@ func (r *Recorder) add(s symptom.Subject, item string, err error, urgent bool) {
 	}
 	if f.items[item] == nil && len(f.items) == maxItems {
 		// Items that are being retried keep their places, or a flood of failures would hide them all.
-		maps.DeleteFunc(f.items, func(_ string, s *streak) bool { return s.count < repeats && now.Sub(s.last) > symptom.Patience })
+		maps.DeleteFunc(f.items, func(_ string, s *streak) bool {
+			isStale := s.count < repeats && now.Sub(s.last) > symptom.Patience
+			return isStale || s.isOverdue(now)
+		})
 	}
 	if f.items[item] == nil && len(f.items) < maxItems {
 		f.items[item] = new(streak)
@@ -205,7 +218,7 @@ func (r *Recorder) lasting() (found []symptom.Symptom) {
 			}
 			maps.DeleteFunc(f.items, func(_ string, s *streak) bool { return now.Sub(s.last) > keep })
 			if worst := f.worst(kind, now); worst != nil {
-				found = append(found, symptom.Symptom{Subject: s, Error: worst.err, Count: worst.count, Since: worst.since, Last: worst.last})
+				found = append(found, worst.symptom(s))
 			}
 		}
 	}
@@ -231,7 +244,7 @@ func (f *failures) worst(kind symptom.Kind, now time.Time) (worst *streak) {
 			until = s.last
 		}
 		lasts := s.urgent || s.count >= repeats && until.Sub(s.since) >= symptom.Patience
-		if lasts && (worst == nil || s.count > worst.count) {
+		if lasts && !s.isOverdue(now) && (worst == nil || s.count > worst.count) {
 			worst = s
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 const (
@@ -82,7 +83,7 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 			continue
 		}
 		s.Name = r.shown(s.Name)
-		s.Error = r.shown(s.Error)
+		s.Error = r.shownError(s)
 		report.Symptoms = append(report.Symptoms, s)
 	}
 	slices.SortFunc(report.Symptoms, func(a, b symptom.Symptom) int {
@@ -102,6 +103,14 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 // shown returns one line without secrets, because an error can quote the error page of an app.
 func (r *Recorder) shown(text string) string {
 	return fmt.Sprintf("%.*s", maxShown, strings.Join(strings.Fields(credential.Mask(r.Hide(text))), " "))
+}
+
+// shownError is shown for the error of a symptom. That of an event quotes the app's response, which can echo the request.
+func (r *Recorder) shownError(s symptom.Symptom) string {
+	if s.Kind == symptom.Events || s.Kind == symptom.Dropped {
+		return r.shown(secrettext.MaskOutput(r.Hide(s.Error)))
+	}
+	return r.shown(s.Error)
 }
 
 func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {

@@ -49,7 +49,7 @@ func (p *Publisher) fire(ctx, working context.Context, firing *schedulerv1.Watch
 	// accept such events.
 	if by := firing.GetMetadata().GetAppId(); by != "" && by != p.o.AppID {
 		cause := eventdrop.New(eventdrop.Foreign, "a delayed event that another app has stored for this one is ignored: it comes from "+by)
-		p.o.Report.Drop(ctx, name, firing.GetName(), envelope.Trace{}, cause)
+		p.o.Report.Drop(ctx, name, firing.GetName(), envelope.Trace{}, cause, "")
 		return nil
 	}
 	waiting, cancel := context.WithCancel(ctx)

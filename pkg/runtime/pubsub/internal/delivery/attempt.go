@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -49,6 +50,8 @@ type event struct {
 	unsubscribe context.CancelCauseFunc
 	// lastTraceParent identifies the span of the last attempt, and is empty if no attempt had a span.
 	lastTraceParent string
+	// attempts is how often the event has failed. Attempts that have not reached the app do not count.
+	attempts int
 	// outage counts the attempts in a row that have not reached the app.
 	outage appOutage
 	// excuses counts the failures during an overload, which have used up no retry.
@@ -162,6 +165,7 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		f.excused = !AppUnavailable(err) && mayRepeat && e.excuses.Cover(err)
 		next, declared := decide(f)
 		if next != waitForApp {
+			e.attempts = f.count
 			e.leaveQueue()
 		}
 		responded := next == drop && droppedByApp(err)
@@ -182,7 +186,9 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		failures++
 		e.outage = appOutage{}
 		c.tracker.setOutage(e, nil)
-		delay := e.retryDelay(f, declared, time.Since(start))
+		took := time.Since(start)
+		delay := e.retryDelay(f, declared, took)
+		c.report.Symptoms.NoteRetry(c.subject(), e.item(), diagnostics.Retry{Attempts: failures, Within: delay + took})
 		e.releaseSlot(true)
 		if next == postpone {
 			err = e.delivery.Postpone(delay)
@@ -361,12 +367,17 @@ func (e *event) logRetry(f failure) {
 	case errors.Is(err, eventtarget.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
 	case f.excused:
-		e.warn("event has failed during an overload, so it is sent again without using up a retry", "error", err)
+		e.warnOfFailure("event has failed during an overload, so it is sent again without using up a retry", err)
 	case errors.Is(err, outbound.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		e.warn("event is sent again, because the app has not responded in time: raise the declared timeout, or the limit of the component, such as processingTimeout for Redis")
 	default:
-		e.warn("event is sent again", "error", err)
+		e.warnOfFailure("event is sent again", err)
 	}
+}
+
+// warnOfFailure is warn for a failed attempt.
+func (e *event) warnOfFailure(message string, err error) {
+	e.warn(message, e.failureAttributes("error", err)...)
 }
 
 func (e *event) warn(message string, args ...any) { e.logLimited(slog.LevelWarn, message, args...) }

@@ -147,7 +147,7 @@ func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 	stopTracking := c.startTracking()
 	defer stopTracking()
 	ctx = eventdrop.WithReporter(ctx, func(cause error) {
-		c.report.Drop(context.Background(), broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, "", envelope.Trace{}, c.broker.Secrets.Err(cause))
+		c.report.Drop(context.Background(), broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, "", envelope.Trace{}, c.broker.Secrets.Err(cause), "")
 	})
 	status, removeStatus := c.manager.statuses.Add(c.broker.Name, c.topic, c.broker.Secrets)
 	defer removeStatus()

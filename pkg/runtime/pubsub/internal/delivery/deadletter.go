@@ -45,7 +45,7 @@ func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, re
 	})
 	switch {
 	case err == nil:
-		e.log(slog.LevelWarn, "event moved to the dead-letter topic "+s.DeadLetterTopic, "reason", reason)
+		e.log(slog.LevelWarn, "event moved to the dead-letter topic "+s.DeadLetterTopic, e.failureAttributes("reason", reason)...)
 		c.report.Metrics.DeadLetter(c.broker.Name, c.topic)
 	case broker.IsRefusedDeadLetter(err):
 		// The broker's refusal is wrapped before the event's original failure, because the first reason in the error
@@ -81,7 +81,8 @@ func (e *event) withOrigin(reason error) map[string]string {
 	}
 	o := envelope.Origin{
 		AppID: c.broker.AppID, Consumer: c.broker.ConsumerID, Subscribed: c.topic, Topic: e.Topic,
-		Reason: reason.Error(), Answer: responseOf(reason), TraceParent: e.lastTraceParent, Delivery: e.delivery.ID,
+		Reason: c.report.Symptoms.Hide(reason.Error()), Answer: c.responseToStore(reason), Attempts: e.attempts,
+		TraceParent: e.lastTraceParent, Delivery: e.delivery.ID,
 	}
 	return o.AddTo(e.Message.Metadata)
 }

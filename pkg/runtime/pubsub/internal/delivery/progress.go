@@ -66,7 +66,7 @@ func (e *event) recordFailure(err error) {
 	// The failures that have opened a circuit breaker say more than its refusals.
 	unsent := errors.Is(err, errclass.AppAway) || errors.Is(err, resiliency.ErrRefused)
 	if !backPressure && !unsent {
-		c.report.Symptoms.Record(c.subject(), e.ID(), err)
+		c.report.Symptoms.Record(c.subject(), e.item(), withReason(err))
 	}
 }
 
@@ -77,7 +77,7 @@ func (e *event) recordSettled() {
 	c.progress.move()
 	// Reading the event's ID takes time, so it is skipped when the diagnostics have no failure to clear.
 	if c.report.Symptoms.Failing() {
-		c.report.Symptoms.Record(c.subject(), e.ID(), nil)
+		c.report.Symptoms.Record(c.subject(), e.item(), nil)
 	}
 }
 

@@ -74,14 +74,14 @@ func classifyCallError(ctx context.Context, err error) error {
 }
 
 const (
-	// maxKeptResponse is how much of an HTTP app's error response a dead letter keeps, in bytes.
+	// maxKeptResponse is how much of an HTTP app's error response is read and kept in a dead letter, in bytes.
 	maxKeptResponse = 500
 	// responseWait is how long the sidecar waits for the body of an error response, which may never end.
 	responseWait = time.Second
 )
 
-// responseError is a failure with the start of an HTTP app's response body, for the dead letter. The error's text omits
-// the body, which therefore stays out of logs and spans. A gRPC error needs no such wrapper, because its status has the
+// responseError is a failure with the start of an HTTP app's response body, for reason.go. The error's text omits
+// the body, which therefore stays out of spans and of most logs. A gRPC error needs no such wrapper, because its status has the
 // app's message.
 type responseError struct {
 	error
@@ -91,7 +91,7 @@ type responseError struct {
 // Unwrap returns the delivery error without the app's response body.
 func (e *responseError) Unwrap() error { return e.error }
 
-// withResponse attaches the start of the app's response body to err, for the dead letter. It returns nil if err is nil.
+// withResponse attaches the start of the app's response body to err. It returns nil if err is nil.
 func withResponse(err error, body []byte) error {
 	if err == nil {
 		return nil

@@ -43,7 +43,7 @@ func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 	case drop:
 		e.reportDrop(ctx, o.cause)
 	case reject:
-		e.log(slog.LevelWarn, "event rejected: the broker moves it to its dead-letter queue, or drops it if there is none", "error", o.cause)
+		e.log(slog.LevelWarn, "event rejected: the broker moves it to its dead-letter queue, or drops it if there is none", e.failureAttributes("error", o.cause)...)
 		c.report.Metrics.DeadLetter(c.broker.Name, c.topic)
 		acknowledge = e.delivery.Reject
 	case deadLetter:
@@ -67,5 +67,5 @@ func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 func (e *event) reportDrop(ctx context.Context, cause error) {
 	c := e.consumer
 	parent := envelope.Trace{Parent: cmp.Or(e.lastTraceParent, e.Trace.Parent), State: e.Trace.State}
-	c.report.Drop(ctx, broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, e.ID(), parent, cause)
+	c.report.Drop(ctx, broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, e.ID(), parent, cause, responseText(cause))
 }

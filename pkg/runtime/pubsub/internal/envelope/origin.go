@@ -32,6 +32,8 @@ type Origin struct {
 	// Answer is the start of the response body with which an HTTP app failed the event. JSON encodes the bytes as
 	// base64, so even a binary response can be stored in a message header.
 	Answer []byte `json:"answer,omitempty"`
+	// Attempts is how often the event has failed. It is zero if no attempt was made, and in older dead letters.
+	Attempts int `json:"attempts,omitempty"`
 	// TraceParent identifies the span of the last failed delivery to the app, even if the publisher had no trace.
 	TraceParent string `json:"traceparent,omitempty"`
 	// Delivery is the broker's ID of the original message. The CloudEvent id of a raw payload is derived from that ID,
@@ -52,7 +54,9 @@ func OriginOf(metadata map[string]string) *Origin {
 
 // Describe returns where and why a dead letter has failed, in the form that the CLI and the dashboard show.
 func (o *Origin) Describe() topicapi.Origin {
-	return topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason, Answer: strings.TrimSpace(strings.ToValidUTF8(string(o.Answer), "\uFFFD"))}
+	return topicapi.Origin{
+		AppID: o.AppID, Topic: o.Topic, Reason: o.Reason, Answer: strings.TrimSpace(strings.ToValidUTF8(string(o.Answer), "\uFFFD")), Attempts: o.Attempts,
+	}
 }
 
 // FailedBy returns a key for the subscription in which a dead letter has failed, or "" if the metadata names none. A

@@ -10,6 +10,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
@@ -21,6 +22,8 @@ const maxPageBytes = 8 << 20
 type Pager struct {
 	topicapi.Page
 	Limit, size int
+	// Consumer gives waiting events their last failures. It may be nil.
+	Consumer *delivery.Consumer
 }
 
 // add appends the event to the page. If the page is full, add returns false, and sets Next so that the next page begins
@@ -48,6 +51,9 @@ func Peek(br *broker.Broker, topic string, events iter.Seq2[*broker.Stored, erro
 			e, err := describeStored(br, stored, published)
 			if err != nil {
 				return err
+			}
+			if p.Consumer != nil {
+				e.Failure = p.Consumer.LastFailure(stored.ID, e.ID)
 			}
 			added := p.add(e)
 			if !added {

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -35,8 +36,9 @@ func New(log *slog.Logger, m *Metrics, tracer *tracing.Tracer, symptoms *diagnos
 }
 
 // Drop reports a dropped event in the log, the trace, the metrics and the diagnostics. If cause carries no
-// eventdrop.Reason, Drop takes it for the error of the last delivery, and reports that the retries were exhausted.
-func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, parent envelope.Trace, cause error) {
+// eventdrop.Reason, Drop takes it for the error of the last delivery, and reports that the retries were exhausted. response
+// is the start of the app's response, or "".
+func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, parent envelope.Trace, cause error, response string) {
 	message := "event dropped"
 	reason := eventdrop.ReasonOf(cause)
 	if reason == "" {
@@ -44,13 +46,27 @@ func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, p
 		reason = eventdrop.RetriesExhausted
 	}
 	r.Metrics.drop(name.PubSub, name.Topic, reason, eventdrop.CountOf(cause))
-	r.Symptoms.Dropped(name.PubSub, name.Topic, string(reason), cause)
+	attributes := []any{"component", name.PubSub, "topic", name.Topic, "id", id, "reason", string(reason), "error", cause}
+	explained := cause
+	if response != "" {
+		explained = fmt.Errorf("%w: %s", cause, response)
+	}
+	r.Symptoms.Dropped(name.PubSub, name.Topic, string(reason), explained)
 	r.TraceFailure(ctx, name.Topic, parent, fmt.Errorf("event dropped (%s): %w", reason, cause), attribute.String("dapr.drop_reason", string(reason)))
 	level := slog.LevelDebug
 	if r.dropLogLimit.Allow() {
 		level = slog.LevelWarn
 	}
-	r.Log.Log(ctx, level, message, "component", name.PubSub, "topic", name.Topic, "id", id, "reason", string(reason), "error", cause)
+	r.Log.Log(ctx, level, message, append(attributes, r.ResponseAttribute(response)...)...)
+}
+
+// ResponseAttribute returns the attribute of the log for the start of an app's response, which may be "". A response can
+// quote the event's data, so only a sidecar of "dapr run" logs it, for the terminal.
+func (r *Reporter) ResponseAttribute(response string) []any {
+	if response == "" || !r.Symptoms.Notifies() {
+		return nil
+	}
+	return []any{"response", secrettext.MaskOutput(r.Symptoms.Hide(response))}
 }
 
 // TraceFailure records a failed span for an event, and returns the span's traceparent, or "" if tracing is off.
