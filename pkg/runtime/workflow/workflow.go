@@ -143,6 +143,8 @@ type Block struct {
 	workerLeft atomic.Pointer[time.Time]
 	// recallNames limits how often spellingHint reads the store.
 	recallNames *rate.Limiter
+	// listRunning limits the lists of recallInstances.
+	listRunning *rate.Limiter
 
 	hosting               goroutine.LongMutex // orders the changes of the hosted types, and guards what they depend on
 	hasWorker, cannotSign bool
@@ -178,6 +180,7 @@ func New(o Options) *Block {
 	b.standby.status.Store(new(standby.Status))
 	b.workerLeft.Store(new(o.Clock.Now()))
 	b.recallNames = rate.NewLimiter(rate.Every(recallNamesEvery), 1)
+	b.listRunning = rate.NewLimiter(rate.Every(listRunningEvery), 1)
 	b.config.Store(resource.NewConfiguration())
 	b.keys.Store(new(keyRules))
 	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{KeepRaw: o.Signer.Able()})
@@ -225,7 +228,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.crashingTasks)
 	o.Symptoms.AddSource(b.hangingActivities)
 	o.Symptoms.AddSource(b.stuckQueues)
-	o.Symptoms.AddSource(b.unmatched.Events)
+	o.Symptoms.AddSource(b.unconsumedEvents)
 	o.Symptoms.AddSource(b.unattendedInstances)
 	o.Symptoms.AddSource(b.holdingInstances)
 	o.Symptoms.AddSource(b.unreadyWorkers)

@@ -27,7 +27,7 @@ const (
 	maxStatuses = 10_000
 )
 
-// Watcher follows the turns of one sidecar. It is safe for concurrent use.
+// Watcher follows the turns of one sidecar. It is safe for concurrent use, except for Recall and SetRunning.
 type Watcher struct {
 	Workflows, Activities Names
 
@@ -36,6 +36,10 @@ type Watcher struct {
 	taken    Names
 	seed     maphash.Seed
 	statuses *lru.Cache // the hash of each instance's custom status, unless that is empty
+
+	// unread has the instances that Recall has yet to read, and recalled those that it has read.
+	unread   []string
+	recalled map[string]bool
 
 	mu sync.Mutex
 	// suspects are the instances that have got an event with another name.
