@@ -9,9 +9,11 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
 const (
@@ -200,8 +202,11 @@ func (d *dispatcher) failed(ctx context.Context, s *start, err error) {
 	}
 	t.sent = time.Time{}
 	t.err = err
+	if t.failures == 0 {
+		t.firstFailure = time.Now()
+	}
 	t.failures++
-	warn := t.failures >= warnAfter && time.Since(time.Unix(s.group.warned, 0)) > warnEvery && ctx.Err() == nil
+	warn := t.failures >= warnAfter && !mayBeRestart(err, t.firstFailure) && time.Since(time.Unix(s.group.warned, 0)) > warnEvery && ctx.Err() == nil
 	if warn {
 		s.group.warned = time.Now().Unix()
 	}
@@ -209,6 +214,12 @@ func (d *dispatcher) failed(ctx context.Context, s *start, err error) {
 	if warn {
 		d.warn(s.group.id, d.queueKeyOf(s.task), err)
 	}
+}
+
+// mayBeRestart reports whether an app has lacked a worker for no longer than a restart takes.
+func mayBeRestart(err error, since time.Time) bool {
+	lacksWorker := errors.Is(err, placementclient.ErrNoHost) || errors.Is(err, workers.ErrNoWorker)
+	return lacksWorker && time.Since(since) < symptom.Patience
 }
 
 func (d *dispatcher) warn(instanceID string, what queueKey, err error) {

@@ -34,10 +34,11 @@ type queue struct {
 	cancel  context.CancelFunc
 	// moved is when the queue was created, or last sent a task.
 	moved time.Time
-	// err is why no replica can be asked, or nil. failures counts such errors in a row.
-	err      error
-	failures int
-	warned   time.Time
+	// err is why no replica can be asked, or nil. failures counts such errors in a row, which began at firstFailure.
+	err          error
+	failures     int
+	firstFailure time.Time
+	warned       time.Time
 	// refused counts the lanes with a refusal, and headroom is the most tasks that count as demand.
 	refused, headroom int
 }
@@ -229,8 +230,11 @@ func (d *dispatcher) setReplicas(ctx context.Context, q *queue, replicas []place
 		return "", nil
 	}
 	q.err = cmp.Or(lookupErr, feederErr)
+	if q.failures == 0 {
+		q.firstFailure = time.Now()
+	}
 	q.failures++
-	if q.failures < warnAfter || time.Since(q.warned) < warnEvery {
+	if q.failures < warnAfter || mayBeRestart(q.err, q.firstFailure) || time.Since(q.warned) < warnEvery {
 		return "", nil
 	}
 	q.warned = time.Now()

@@ -75,6 +75,8 @@ type tries struct {
 	replica  placementclient.Host
 	failures int
 	err      error
+	// firstFailure is the time of the first of the failures.
+	firstFailure time.Time
 	// atLimit says that the current attempt is withdrawn, because its execution has ended and its activity is at a limit.
 	atLimit bool
 	// reviews counts the times that reviewEnded has found no such limit.

@@ -12,6 +12,8 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
 const (
@@ -75,7 +77,10 @@ func (l *troubleLog) record(id string, work workKey, err error) {
 	}
 	t.Error = err.Error()
 	t.attempts++
-	persistent := t.attempts >= warnAfter || errors.Is(err, ErrNoWorker)
+	persistent := t.attempts >= warnAfter
+	if errors.Is(err, ErrNoWorker) { // Each restart of an app causes that for a while.
+		persistent = l.opts.Clock.Now().Sub(t.Since) >= symptom.Patience
+	}
 	if persistent && time.Since(t.warned) > warnEvery && l.warnings.Allow() {
 		t.warned = time.Now()
 		l.opts.Log.Warn("a workflow instance cannot go on, and tries again", "instance", id, "error", err)

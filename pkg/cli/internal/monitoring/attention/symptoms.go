@@ -49,6 +49,7 @@ func (s System) symptoms() (found []Item) {
 		for _, one := range row.symptoms() {
 			switch {
 			case one.Kind == symptom.Scope && s.row(one.Name).ID != "":
+			case one.Kind == symptom.UnreadyWorker && row.Health.Label == starting: // Many healthy apps connect before they listen.
 			case one.Kind == symptom.Actor:
 				found = append(found, s.ofActorCalls(row, one))
 			case one.Kind != symptom.Calls:
