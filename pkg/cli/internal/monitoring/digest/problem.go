@@ -129,6 +129,9 @@ func ofNotice(app string, n notice.Notice) problem {
 
 func ofSymptom(app string, s symptom.Symptom) problem {
 	item := attention.OfSymptom(app, s)
+	if s.Attempts > 0 {
+		item.Title += fmt.Sprintf(" (attempt %d)", s.Attempts)
+	}
 	p := problem{
 		app: app, text: joined(strings.TrimPrefix(item.Title, app+": "), s.Error), cause: s.Error, isSymptom: true,
 		group: string(s.Kind), variant: joined(s.Name, s.Topic, s.Reason),
