@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -28,11 +30,15 @@ func (b *Block) reportingDrops(ctx context.Context, name string, in *binding) co
 		reason := string(cmp.Or(eventdrop.ReasonOf(cause), eventdrop.RetriesExhausted))
 		cause = in.spec.HideSecrets(cause)
 		b.dropped.WithLabelValues(name, b.o.Namespace, reason).Add(float64(eventdrop.CountOf(cause)))
-		if b.o.Rules != nil {
+		level := slog.LevelWarn
+		if in.spec.Type == cronType { // A timer skips the ticks that fall into a restart of the app.
+			level = errclass.LevelOfAttempt(cause)
+		}
+		if b.o.Rules != nil && level == slog.LevelWarn {
 			b.o.Rules.Symptoms.Dropped(name, "", reason, cause)
 		}
 		_, _, span := b.o.Tracer.Start(ctx, trace.SpanKindConsumer, "bindings/"+name, tracing.Link{}, attribute.String("dapr.drop_reason", reason))
 		tracing.End(span, fmt.Errorf("event dropped (%s): %w", reason, cause))
-		b.log.Warn("event dropped", "component", name, "reason", reason, "error", cause)
+		b.log.Log(ctx, level, "event dropped", "component", name, "reason", reason, "error", cause)
 	})
 }
