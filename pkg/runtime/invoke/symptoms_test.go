@@ -5,9 +5,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -26,5 +30,18 @@ func TestANoticeHidesTheTokensInAPath(t *testing.T) {
 		b.record(t.Context(), "hooks", path, http.StatusBadGateway, nil)
 		b.record(t.Context(), "hooks", path, 0, errors.New("the method "+path+" is not allowed"))
 		require.Equal(t, 3, strings.Count(out.String(), "the method "+shown+" "), out.String())
+	}
+}
+
+func TestWhichStatusesBecomeSymptoms(t *testing.T) {
+	for failure, isSymptom := range map[int]bool{http.StatusNotFound: false, http.StatusConflict: false, int(codes.NotFound): false, http.StatusBadRequest: true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &Block{o: Options{Symptoms: diagnostics.New(telemetry.Discard())}}
+			for range 3 {
+				b.record(t.Context(), "shop", "orders/7", failure, nil)
+			}
+			time.Sleep(symptom.Patience)
+			require.Equal(t, isSymptom, len(b.o.Symptoms.Report(t.Context()).Symptoms) == 1, failure)
+		})
 	}
 }

@@ -231,3 +231,21 @@ func FuzzParseWarning(f *testing.F) {
 		require.Equal(t, []string{message, value}, []string{fields["msg"], fields["error"]})
 	})
 }
+
+func TestASubscribersReasonIsShownOnceAsText(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		s.log.Warn("event is sent again", "error", "POST /e responded with 422", "attempt", 1, "response", "no\ntotal\x1b[2J")
+		failing := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Events}, Error: "POST /e responded with 422: no total\x1b[2J"}
+		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &failing})
+		r.Equal([]string{`shop: event is sent again (attempt 1): POST /e responded with 422: no total\x1b[2J`}, s.after(time.Minute))
+	})
+}
+
+func TestAnUnreachedAppIsAHintUnlessTheRunHasStartedIt(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		for _, name := range []string{"cart", "shop", "mail"} {
+			s.notify(notice.Notice{Kind: notice.Unreached, Name: name, Title: name + " is away"})
+		}
+		r.Equal([]string{"hint: shop: shop is away", "hint: shop: mail is away"}, s.after(time.Minute))
+	})
+}

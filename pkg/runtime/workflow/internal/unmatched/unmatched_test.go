@@ -123,3 +123,36 @@ func TestTheNextEventsOfABacklogAreNotSuspect(t *testing.T) {
 	want := slices.Clone(all[1:])
 	assert.Equal(t, want, unmatched.NeverConsumed(all, history))
 }
+
+func TestAnUnconsumedEventIsFoundAgainAfterARestart(t *testing.T) {
+	status := wrapperspb.String("waiting")
+	for name, c := range map[string]struct {
+		history, ofAnother []string
+		status             *wrapperspb.StringValue
+		listed             bool
+	}{
+		"no wait is recorded":                   {history: []string{turn, other}, listed: true},
+		"another wait is recorded":              {history: []string{wait, turn, other}, status: status, listed: true},
+		"the custom status may be the reaction": {history: []string{turn, other}, status: status},
+		"another instance has reacted to it":    {history: []string{turn, other}, ofAnother: []string{turn, other, task}},
+		"another instance waits for it":         {history: []string{turn, right}, ofAnother: []string{wait}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			stored := map[string]*record.Instance{
+				"a": {History: events(t, slices.Concat([]string{turn, start}, c.history)...), CustomStatus: c.status},
+				"b": {History: events(t, slices.Concat([]string{turn, start}, c.ofAnother)...)},
+			}
+			loads := 0
+			w := unmatched.New(func(_ context.Context, id string) (*record.Instance, error) {
+				loads++
+				return stored[id], nil
+			})
+			for range 2 {
+				w.SetRunning([]string{"a", "b"})
+				w.Recall(t.Context())
+			}
+			assert.Equal(t, 2, loads, "each instance is read once")
+			assert.Equal(t, c.listed, len(w.Events(t.Context())) == 1, name)
+		})
+	}
+}
