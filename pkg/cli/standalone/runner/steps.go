@@ -103,7 +103,7 @@ func (t *together) repeatStep(ctx context.Context, step Step, o *RunOptions, cha
 		case <-ctx.Done():
 			return
 		case file := <-changes:
-			t.console.Say(t.Report.Info, "%s%s", file, hasChanged)
+			t.console.Say(t.Report.Info, "%s has changed", file)
 		}
 		err := t.runStep(ctx, step, o)
 		if err == nil {
