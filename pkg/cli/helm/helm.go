@@ -175,6 +175,10 @@ func New(cluster genericclioptions.RESTClientGetter, namespace string, debug fun
 	if err := config.Init(cluster, namespace, storage); err != nil {
 		return nil, fmt.Errorf("prepare Helm: %w", err)
 	}
+	// An object without a namespace would otherwise go to that of the kubeconfig's context.
+	if client, ok := config.KubeClient.(*kube.Client); ok {
+		client.Namespace = namespace
+	}
 	return &Client{config, namespace}, nil
 }
 
