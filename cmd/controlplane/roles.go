@@ -36,6 +36,7 @@ var roles = []struct {
 	{"placement", placement.Main},
 	{"scheduler", schedulerservice.Main},
 	{"local", local.Main},
+	{"relay", service.Relay},
 }
 
 // run starts the service that the name of the program or the first argument

@@ -2,11 +2,11 @@ package kubernetes
 
 import (
 	"context"
-	"io"
 	"net"
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
+	"github.com/hyperdapr/dapr/pkg/internal/network/relay"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 
@@ -43,7 +43,7 @@ func (c *Client) listenFor(ctx context.Context, app App, port int) (address stri
 			if err != nil {
 				return
 			}
-			running.Go(func() { splice(ctx, client, forward.To(port)) })
+			running.Go(func() { relay.Splice(ctx, client, forward.To(port)) })
 		}
 	})
 	return l.Addr().String(), func() {
@@ -51,22 +51,4 @@ func (c *Client) listenFor(ctx context.Context, app App, port int) (address stri
 		forward.Close()
 		running.Wait()
 	}, nil
-}
-
-// splice copies between a client and a new connection, until one of them or ctx ends.
-func splice(ctx context.Context, client net.Conn, dial func(context.Context) (net.Conn, error)) {
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	defer client.Close()
-	defer context.AfterFunc(ctx, func() { client.Close() })()
-	pod, err := dial(ctx)
-	if err != nil {
-		return
-	}
-	defer pod.Close()
-	requests.Go(func() {
-		_, _ = io.Copy(pod, client) // after an error, the other side sees the end
-		pod.Close()
-	})
-	_, _ = io.Copy(client, pod)
 }
