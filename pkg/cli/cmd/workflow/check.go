@@ -9,13 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/workflowcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -81,7 +78,7 @@ directory, and needs no running app.`,
 	pathflag.Var(flags, &opts.resources, "resources-path", "Directory with the components that the command expects; repeatable (default: ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a secret store that the command may read; repeatable")
 	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Timeout for the command to connect its worker")
-	flags.DurationVar(&opts.turnTimeout, "turn-timeout", 10*time.Second, "Timeout for the worker to respond to one turn")
+	flags.DurationVar(&opts.turnTimeout, "turn-timeout", workflowcheck.DefaultTurnTimeout, "Timeout for the worker to respond to one turn")
 	for _, name := range []string{"limit", "from", "save", "real", "strict"} { // a forgotten variable must not change what a pass means
 		cmdutil.CommandLineOnly(flags, name)
 	}
@@ -184,46 +181,12 @@ func (opts *checkOptions) run(ctx context.Context, source workflowcheck.Source) 
 	return nil
 }
 
-// replay runs the check in a sealed environment.
-func (opts *checkOptions) replay(ctx context.Context, source workflowcheck.Source) (report workflowcheck.Report, err error) {
-	o := &opts.world
-	o.Info, o.Warn = opts.line(cmdutil.Info), opts.line(cmdutil.Warning)
-	app, err := opts.sidecar(ctx, source.AppID)
-	if err != nil {
-		return report, err
-	}
-	o.Apps, o.AppID, o.Env, o.Signals = []runner.RunOptions{app}, app.AppID, opts.Env, opts.TakeSignals()
-	o.BinaryStores = source.Files.Stores
-	var api sidecarapi.Client
-	o.BeforeDrive = func(sidecar sidecarapi.Client) { api = sidecar }
-	o.Drive = func(ctx context.Context, sidecar string, launch testworld.Launch) (err error) {
-		report, err = workflowcheck.Run(ctx, source, sidecar, launch, workflowcheck.Options{
-			StartTimeout: o.StartTimeout, TurnTimeout: opts.turnTimeout, Strict: opts.strict, SidecarAPI: api, RealSecrets: o.Real,
-			Progress: func(process, done, of int) { o.Info("Checked %d of %d instance(s) in process %d", done, of, process) },
-		})
-		return err
-	}
-	result, err := testworld.Run(context.WithoutCancel(ctx), o)
-	if result.Interrupted {
-		err = &cmdutil.ExitError{Code: result.Code, Err: err}
-	}
-	return report, err
-}
-
-// sidecar describes the sidecar of the new code.
-func (opts *checkOptions) sidecar(ctx context.Context, appID string) (app runner.RunOptions, err error) {
-	app = runner.RunOptions{AppID: appID, ResourcesPaths: opts.resources, Env: opts.Env}
-	if app.Layout, err = opts.Layout(); err != nil {
-		return app, err
-	}
-	executable, err := opts.Executable()
-	if err != nil {
-		return app, err
-	}
-	if app.Daprd, err = opts.Daprd(ctx, app.Layout, opts.world.Info); err != nil {
-		return app, err
-	}
-	err = app.Complete()
-	app.Watchdog, app.Config = []string{executable, watchdog.Name}, "" // the default Configuration may name middleware, which is left out
-	return app, err
+// replay runs the check against the command.
+func (opts *checkOptions) replay(ctx context.Context, source workflowcheck.Source) (workflowcheck.Report, error) {
+	world := opts.world
+	world.Info = opts.line(cmdutil.Info)
+	world.Warn = opts.line(cmdutil.Warning)
+	world.Signals = opts.TakeSignals()
+	sealed := workflowcheck.Sealed{Factory: opts.Factory, World: world, Resources: opts.resources, TurnTimeout: opts.turnTimeout, Strict: opts.strict}
+	return sealed.Check(context.WithoutCancel(ctx), source)
 }

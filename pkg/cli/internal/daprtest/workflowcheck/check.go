@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
@@ -48,7 +47,7 @@ type Options struct {
 // Each round replays the instances in a new process, to find code whose responses differ. It replays several instances at
 // once. If the worker hangs or crashes, it replays each of these alone, and starts the command again as often as that
 // takes. So only an instance that stops the worker by itself has such a finding.
-func Run(ctx context.Context, s Source, sidecar string, launch testworld.Launch, o Options) (_ Report, err error) {
+func Run(ctx context.Context, s Source, sidecar string, launch Launch, o Options) (_ Report, err error) {
 	conn, err := grpc.NewClient("passthrough:///"+sidecar, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 	if err != nil {
 		return Report{}, err
@@ -243,6 +242,6 @@ func (c *checker) alone(ctx context.Context, n int) error {
 		m.Detail = fmt.Sprintf("exits with code %d", code)
 	}
 	err = c.worker.stop()
-	c.outcomes[n] = outcome{mismatch: m, output: c.worker.output.lines()}
+	c.outcomes[n] = outcome{mismatch: m, output: c.worker.output.Lines()}
 	return err
 }

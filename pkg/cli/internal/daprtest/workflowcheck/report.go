@@ -135,6 +135,20 @@ func newReport(s Source, outcomes []outcome, sdk workersdk.SDK, strict bool) Rep
 	return r
 }
 
+// Removed returns the report for an app that will have no code at all.
+func Removed(s Source) Report {
+	f := Finding{Message: "the app " + s.AppID + " is removed", Fix: "keep the app until these instances have ended, or terminate them"}
+	for _, i := range s.Instances {
+		f.Instances = append(f.Instances, i.ID)
+	}
+	return Report{AppID: s.AppID, Checked: len(s.Instances), Failed: len(s.Instances), Findings: []Finding{f}}
+}
+
+// Breaks reports whether a finding blames the code. The others are about instances that could not be checked.
+func (r Report) Breaks() bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return !isUnchecked(f.Cause) })
+}
+
 // Write prints the findings for people.
 func (r Report) Write(w io.Writer) error {
 	var text strings.Builder

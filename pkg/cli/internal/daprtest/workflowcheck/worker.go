@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/lastlines"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
@@ -27,15 +27,15 @@ type worker struct {
 	*hub
 	// address is where the hub listens.
 	address string
-	process *process.Process
-	output  tail
+	command Command
+	output  lastlines.Writer
 	// stop ends the command and the server. It can be repeated.
 	stop func() error
 }
 
 // startWorker starts the command with more variables, and waits for its worker. It listens at the address, if that is
 // not empty and is free.
-func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads, address string, launch testworld.Launch, env []string, timeout time.Duration) (*worker, error) {
+func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads, address string, launch Launch, env []string, timeout time.Duration) (*worker, error) {
 	const anyPort = "127.0.0.1:0"
 	l, err := net.Listen("tcp", cmp.Or(address, anyPort))
 	if err != nil {
@@ -45,7 +45,7 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 		return nil, err
 	}
 	w := &worker{address: l.Addr().String()}
-	p, kill, err := launch(append(env, "DAPR_GRPC_PORT="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port)), &w.output)
+	p, err := launch(append(env, "DAPR_GRPC_PORT="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port)), &w.output)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -59,8 +59,10 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 		case <-h.alive.Done():
 		}
 	})
-	w.hub, w.process, w.stop = h, p, sync.OnceValue(func() error {
-		err := kill()
+	w.hub = h
+	w.command = p
+	w.stop = sync.OnceValue(func() error {
+		err := p.Kill()
 		server.Stop()
 		background.Wait()
 		return err
@@ -71,12 +73,12 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 	case <-ctx.Done():
 		return nil, errors.Join(context.Cause(ctx), w.stop())
 	case <-p.Done:
-		err = fmt.Errorf("the command has exited with code %d before it has connected a workflow worker", process.ExitCode(p.State))
+		err = fmt.Errorf("the command has exited with code %d before it has connected a workflow worker", p.ExitCode())
 	case <-time.After(timeout):
 		err = fmt.Errorf("the command has connected no workflow worker within %s (--start-timeout): it must take the sidecar's port from DAPR_GRPC_PORT", timeout)
 	}
 	stopErr := w.stop()
-	lines := w.output.lines()
+	lines := w.output.Lines()
 	if strings.Contains(strings.Join(lines, "\n"), "already in use") {
 		err = fmt.Errorf("%w. To run beside the app, it must listen on the port in APP_PORT. %s", err, testworld.FrameworkAdvice)
 	}
@@ -89,37 +91,9 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 // exitCode returns that of a command whose worker has disconnected, or false if it goes on running.
 func (w *worker) exitCode() (int, bool) {
 	select {
-	case <-w.process.Done:
-		return process.ExitCode(w.process.State), true
+	case <-w.command.Done:
+		return w.command.ExitCode(), true
 	case <-time.After(exitWait):
 		return 0, false
 	}
-}
-
-// tail keeps the end of a command's output.
-type tail struct {
-	mu   sync.Mutex
-	text []byte
-}
-
-// The limits of a tail.
-const (
-	tailBytes = 8 << 10
-	tailLines = 30
-)
-
-// Write implements io.Writer.
-func (t *tail) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.text = append(t.text, p...)
-	t.text = t.text[max(0, len(t.text)-tailBytes):]
-	return len(p), nil
-}
-
-func (t *tail) lines() []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	lines := strings.FieldsFunc(strings.ReplaceAll(string(t.text), "\t", "  "), func(c rune) bool { return c == '\n' || c == '\r' })
-	return lines[max(0, len(lines)-tailLines):]
 }
