@@ -216,6 +216,21 @@ func (r *reader) resolve(field, base string, s *shared) {
 	add(field+".resourcesPath", s.ResourcesPath)
 }
 
+// notWritten returns the names of the variables whose values are in none of the fields env.
+func notWritten(env []string, fields ...map[string]string) (names []string) {
+	for _, variable := range env {
+		name, value, _ := strings.Cut(variable, "=")
+		hasIt := func(field map[string]string) bool {
+			written, found := field[name]
+			return found && written == value
+		}
+		if !slices.ContainsFunc(fields, hasIt) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // readVariables adds the environment variables in a file.
 func (r *reader) readVariables(field, path string, to map[string]string) {
 	text, err := envfile.Read(path)

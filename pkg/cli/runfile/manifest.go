@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -19,6 +20,9 @@ import (
 
 // Namespace is the Kubernetes namespace in which the apps of a run file run by default.
 const Namespace = "default"
+
+// PodPort is the port that "appPort: 0" stands for in a cluster, where each pod has all ports to itself.
+const PodPort = 8080
 
 // servicePort is the port of an app's Service.
 const servicePort = 80
@@ -35,6 +39,10 @@ func (a App) Manifests() []string {
 func (a App) WriteManifests(configuration string) ([]*unstructured.Unstructured, error) {
 	if a.Image == "" {
 		return nil, errors.New("containerImage is missing: write the container image of the app")
+	}
+	if a.FreeAppPort {
+		a.AppPort = PodPort
+		a.Env = append([]string{"APP_PORT=" + strconv.Itoa(PodPort)}, a.Env...)
 	}
 	objects := []*unstructured.Unstructured{a.deployment(configuration)}
 	if a.CreateService {
@@ -65,10 +73,10 @@ func (a App) WriteManifests(configuration string) ([]*unstructured.Unstructured,
 	return objects, nil
 }
 
-// deployment returns a Deployment with one pod, which has a sidecar.
-func (a App) deployment(configuration string) *unstructured.Unstructured {
-	annotations := map[string]any{"dapr.io/enabled": "true", "dapr.io/app-id": a.AppID}
-	// The addresses, the other ports and the paths in the file apply only to the user's machine.
+// Annotations returns those of the pod that give the app's sidecar the settings of the run file. The addresses, most ports
+// and the paths apply only to the user's machine. configuration is the name of the sidecar's Configuration, or "".
+func (a App) Annotations(configuration string) map[string]any {
+	annotations := make(map[string]any)
 	for name, value := range map[string]any{
 		"app-port": a.AppPort, "app-protocol": a.AppProtocol, "app-ssl": a.AppSSL, "app-max-concurrency": a.AppMaxConcurrency,
 		"enable-app-health-check": a.EnableAppHealthCheck, "app-health-check-path": a.AppHealthCheckPath,
@@ -82,6 +90,14 @@ func (a App) deployment(configuration string) *unstructured.Unstructured {
 			annotations["dapr.io/"+name] = text
 		}
 	}
+	return annotations
+}
+
+// deployment returns a Deployment with one pod, which has a sidecar.
+func (a App) deployment(configuration string) *unstructured.Unstructured {
+	annotations := a.Annotations(configuration)
+	annotations["dapr.io/enabled"] = "true"
+	annotations["dapr.io/app-id"] = a.AppID
 	container := map[string]any{"name": a.AppID, "image": a.Image, "imagePullPolicy": a.PullPolicy}
 	if a.AppPort != 0 {
 		container["ports"] = []any{map[string]any{"containerPort": int64(a.AppPort)}}

@@ -53,6 +53,8 @@ type App struct {
 	// app reachable from outside the cluster.
 	Image, PullPolicy string
 	CreateService     bool
+	// FileVariables has the sorted names of the variables in Env whose values come from an envFile.
+	FileVariables []string
 	// ClusterNamespace is the namespace in the app's manifests. A run file does not set it, and empty means Namespace.
 	ClusterNamespace string
 }
@@ -142,6 +144,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		r.Problem("version", `missing: write "version: 1"`)
 	}
 	r.Require("apps", len(content.Apps) > 0)
+	commonEnv := content.Common.Env // without the variables of envFile
 	file := &File{Path: path, Name: content.Name, Dashboard: content.Dashboard}
 	if content.Isolated {
 		file.ProjectDir = dir
@@ -155,6 +158,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		app := r.app(field, dir, fields, content.Common)
 		app.SidecarDir = file.ProjectDir
 		app.Steps = steps
+		app.FileVariables = notWritten(app.Env, fields.Env, commonEnv)
 		if check != nil && app.Dir != "" {
 			r.Add(field, check(&app))
 		}

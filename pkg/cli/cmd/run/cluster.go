@@ -76,6 +76,7 @@ func clusterRun(ctx context.Context, opts *runOptions) (err error) {
 	if _, err := cluster.ServerVersion(ctx); err != nil {
 		return err
 	}
+	opts.Status.Info(`These apps run until you stop this command. To build and install them for good: dapr deploy -f %s`, opts.runFile)
 	c := &clusterApps{opts: opts, cluster: cluster, apps: file.Apps}
 	manifests, err := c.manifests(ctx)
 	if err != nil {
