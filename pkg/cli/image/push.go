@@ -24,17 +24,49 @@ import (
 // on this machine: their configuration files and credential helpers. Layers that the
 // registry already has are skipped.
 func Push(ctx context.Context, ref name.Tag, index v1.ImageIndex) error {
-	err := remote.WriteIndex(ref, index,
-		remote.WithContext(ctx),
-		remote.WithTransport(deadpeer.InternetTransport()),
-		remote.WithAuthFromKeychain(authn.DefaultKeychain),
-		remote.WithUserAgent("dapr-cli/"+version.Version()),
-		remote.WithRetryBackoff(remote.Backoff{Duration: 200 * time.Millisecond, Factor: 3, Jitter: 0.1, Steps: 3}),
-	)
+	err := remote.WriteIndex(ref, index, remoteOptions(ctx, authn.DefaultKeychain)...)
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return explain(ref, err)
+}
+
+// CheckPush returns the error that a push to the repository would get. It uploads nothing.
+func CheckPush(ref name.Tag) error {
+	return explain(ref, remote.CheckPushPermission(ref, authn.DefaultKeychain, deadpeer.InternetTransport()))
+}
+
+// Digest returns that of the image with a tag, or "" if the registry has none.
+func Digest(ctx context.Context, ref name.Tag) (string, error) {
+	found, err := remote.Head(ref, remoteOptions(ctx, authn.DefaultKeychain)...)
+	if err == nil {
+		return found.Digest.String(), nil
+	}
+	if hasStatus(err, http.StatusNotFound) {
+		return "", nil
+	}
+	return "", explain(ref, err)
+}
+
+// IsPrivate reports whether the registry refuses an image to those without a login.
+func IsPrivate(ctx context.Context, ref name.Reference) bool {
+	_, err := remote.Head(ref, remoteOptions(ctx, authn.NewMultiKeychain())...)
+	return hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden)
+}
+
+func hasStatus(err error, status int) bool {
+	response, ok := errors.AsType[*transport.Error](err)
+	return ok && response.StatusCode == status
+}
+
+func remoteOptions(ctx context.Context, logins authn.Keychain) []remote.Option {
+	return []remote.Option{
+		remote.WithContext(ctx),
+		remote.WithTransport(deadpeer.InternetTransport()),
+		remote.WithAuthFromKeychain(logins),
+		remote.WithUserAgent("dapr-cli/" + version.Version()),
+		remote.WithRetryBackoff(remote.Backoff{Duration: 200 * time.Millisecond, Factor: 3, Jitter: 0.1, Steps: 3}),
+	}
 }
 
 // explain turns a failed push into an error that says what the user can do.

@@ -29,6 +29,8 @@ type InstallOptions struct {
 	// Prepare, unless it is nil, is called when the checks have passed and the namespace exists, before anything else is
 	// created. Its error ends the installation. hasScheduler is false if the scheduler is disabled or would get no volume.
 	Prepare func(ctx context.Context, hasScheduler bool) error
+	// PrepareIn, unless it is nil, is called before Prepare, with the namespace that InstallAnywhere has chosen.
+	PrepareIn func(ctx context.Context, namespace string) error
 }
 
 // Install installs the control plane. When it fails, it removes what it created, except
@@ -62,6 +64,11 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 	undo := &cleanup{cluster: c.Cluster, namespace: o.Namespace, volumes: volumes}
 	if undo.createdNamespace, err = c.openNamespace(ctx, o.Namespace); err != nil {
 		return err
+	}
+	if o.PrepareIn != nil {
+		if err := o.PrepareIn(ctx, o.Namespace); err != nil {
+			return undo.after(ctx, err, report)
+		}
 	}
 	if o.Prepare != nil {
 		set, _ := schedulerOf(rendered) // checkVolumes has returned its error

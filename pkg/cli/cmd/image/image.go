@@ -114,6 +114,14 @@ from this registry, also into a cluster without access to the internet.`,
 	return cmd
 }
 
+// Push does what "dapr image push" does without --from and --bin-dir.
+func Push(ctx context.Context, f *cmdutil.Factory, registry string, plainHTTP bool) error {
+	opts := newOptions(f)
+	opts.registry = registry
+	opts.plainHTTP = plainHTTP
+	return opts.withImage(ctx, opts.push)
+}
+
 func newOptions(f *cmdutil.Factory) *imageOptions {
 	return &imageOptions{Factory: f, released: imagetag.ReleasedImage()}
 }
