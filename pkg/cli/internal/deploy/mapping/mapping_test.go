@@ -1,0 +1,240 @@
+package mapping_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/mapping"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/starter"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/runfile"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
+)
+
+type files = map[string]string
+
+const oneApp = "version: 1\napps:\n- {appID: orders, appDirPath: ., command: [serve], resourcesPaths: [resources]}\n"
+
+// project maps the directory shop. It has oneApp and a Dockerfile, unless the files replace them.
+func project(t *testing.T, given files) (*mapping.Project, error) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "shop")
+	for _, all := range []files{{"dapr.yaml": oneApp, "Dockerfile": "FROM base\n", "resources/.keep": ""}, given} {
+		for name, text := range all {
+			require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+			if text == "" {
+				require.NoError(t, os.Remove(filepath.Join(dir, name)))
+			}
+		}
+	}
+	return read(t, dir)
+}
+
+func read(t *testing.T, dir string) (*mapping.Project, error) {
+	t.Helper()
+	file, err := runfile.Source{Path: dir}.Read(nil)
+	require.NoError(t, err)
+	return mapping.Of(file, mapping.Machine{})
+}
+
+func newProject(t *testing.T, language, system string) *mapping.Project {
+	t.Helper()
+	back, err := os.Getwd()
+	require.NoError(t, err)
+	dir := t.TempDir()
+	t.Chdir(dir)
+	made, err := starter.New("shop", language, system)
+	require.NoError(t, err)
+	require.NoError(t, made.Write())
+	t.Chdir(back)
+	p, err := read(t, filepath.Join(dir, "shop"))
+	require.NoError(t, err)
+	return p
+}
+
+func render(t *testing.T, p *mapping.Project, set ...string) string {
+	t.Helper()
+	values, err := p.Values.Tree()
+	require.NoError(t, err)
+	for _, expression := range set {
+		require.NoError(t, values.Set(expression))
+	}
+	chart, err := projectchart.Load()
+	require.NoError(t, err)
+	rendered, err := chart.Template(t.Context(), helm.Target{Release: p.Name, Namespace: p.Name}, projectchart.WithAnyImages(values))
+	require.NoError(t, err)
+	return rendered.Manifest
+}
+
+func deployment(t *testing.T, manifest, name string) (d appsv1.Deployment) {
+	t.Helper()
+	objects, err := kubernetes.DecodeObjects([]byte(manifest))
+	require.NoError(t, err)
+	for _, o := range objects {
+		if o.GetKind() == "Deployment" && o.GetName() == name {
+			require.NoError(t, projectchart.Convert(o.Object, &d))
+		}
+	}
+	require.Equal(t, name, d.Name)
+	return d
+}
+
+func component(name, typ, settings string) string {
+	return "---\napiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: " + name + "}\nspec: {type: " + typ + ", version: v1, metadata: [" + settings + "]}\n"
+}
+
+func TestPythonProject(t *testing.T) {
+	golden.Equal(t, "python.yaml", render(t, newProject(t, "python", "linux")))
+}
+
+func TestProjectsOfAllLanguages(t *testing.T) {
+	for language, workingDir := range map[string]string{"python": "", "javascript": "", "go": "/app/orders", "java": "/app/orders", "csharp": "/app/Orders"} {
+		p := newProject(t, language, "windows")
+		assert.Empty(t, p.Warnings, language)
+		assert.Equal(t, map[string]string{"shop": p.Dir}, p.Builds, language)
+		manifest := render(t, p)
+		app := deployment(t, manifest, "orders").Spec.Template.Spec.Containers[0]
+		assert.Equal(t, workingDir, app.WorkingDir, language)
+		assert.NotContains(t, app.Command[0], ".exe", language)
+
+		resources, err := resource.Parse("manifest", []byte(manifest))
+		require.NoError(t, err)
+		components := resource.Select[*resource.Component](resources)
+		require.Len(t, components, 3)
+		for _, c := range components {
+			assert.Empty(t, catalog.CheckSettings(c), "%s: the drivers read every setting", language)
+		}
+	}
+}
+
+func TestOwnServersReplaceTheBundledOnes(t *testing.T) {
+	manifest := render(t, newProject(t, "python", "linux"), "postgres.connectionSecret=db", "redis.host=cache:6380", "redis.passwordSecret=cache", "redis.tls=true",
+		`apps.orders.annotations.dapr\.io/env-from-secret=MINE=mine:key`)
+	assert.NotContains(t, manifest, "StatefulSet")
+	assert.NotContains(t, manifest, "shop-passwords")
+	pod := deployment(t, manifest, "orders").Spec.Template
+	assert.Equal(t, "PROJECT_POSTGRES=db:connectionString,PROJECT_REDIS=cache:password,MINE=mine:key", pod.Annotations["dapr.io/env-from-secret"])
+	assert.Empty(t, pod.Spec.InitContainers)
+	assert.Contains(t, manifest, "value: cache:6380")
+	assert.Contains(t, manifest, "name: enableTLS")
+}
+
+func TestValuesOverrideTheDefaults(t *testing.T) {
+	manifest := render(t, newProject(t, "python", "linux"), "defaults.replicas=2", "apps.orders.replicas=0", "apps.orders.drainSeconds=0",
+		"apps.orders.resources.limits.memory=1Gi", "apps.orders.service=ClusterIP", "apps.orders.env.COUNT=7", "architecture=arm64",
+		"apps.orders.pod.nodeSelector.disk=ssd", "defaults.securityContext.runAsNonRoot=false")
+	orders, billing := deployment(t, manifest, "orders"), deployment(t, manifest, "billing")
+	assert.EqualValues(t, 0, *orders.Spec.Replicas)
+	assert.EqualValues(t, 2, *billing.Spec.Replicas)
+	app := orders.Spec.Template.Spec.Containers[0]
+	assert.Nil(t, app.Lifecycle)
+	assert.False(t, *app.SecurityContext.RunAsNonRoot)
+	assert.Equal(t, "1Gi 50m", app.Resources.Limits.Memory().String()+" "+app.Resources.Requests.Cpu().String())
+	assert.Subset(t, app.Env, []corev1.EnvVar{{Name: "APP_HOST", Value: "0.0.0.0"}, {Name: "COUNT", Value: "7"}})
+	assert.Contains(t, billing.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "APP_HOST", Value: "127.0.0.1"})
+	assert.Equal(t, map[string]string{"disk": "ssd", "kubernetes.io/arch": "arm64"}, orders.Spec.Template.Spec.NodeSelector)
+}
+
+func TestTextStaysText(t *testing.T) {
+	const text = "{{ fail \"x\" }} $(HOME) $$ <no value> ' \" \\ : #\n---\nkind: Secret"
+	quoted := `"{{ fail \"x\" }} $(HOME) $$ <no value> ' \" \\ : #\n---\nkind: Secret"`
+	p, err := project(t, files{"dapr.yaml": "version: 1\napps:\n- {appID: \"null\", appDirPath: ., command: [echo, " + quoted + "], env: {TEXT: " + quoted + ", \"on\": \"012\"}}\n"})
+	require.NoError(t, err)
+	app := deployment(t, render(t, p), "null").Spec.Template.Spec.Containers[0]
+	escaped := strings.ReplaceAll(text, "$", "$$") // Kubernetes undoes that.
+	assert.Equal(t, []string{"echo", escaped}, app.Command)
+	assert.Subset(t, app.Env, []corev1.EnvVar{{Name: "TEXT", Value: escaped}, {Name: "on", Value: "012"}})
+}
+
+func TestSecretsStayOutOfTheValues(t *testing.T) {
+	p, err := project(t, files{
+		"dapr.yaml":        "version: 1\ncommon: {env: {A: public, B: overridden}}\napps:\n- {appID: orders, appDirPath: ., envFile: .env, resourcesPaths: [resources], env: {C: own}}\n",
+		".env":             "B=secret-1\nC=secret-2\nD=secret-3\n",
+		"vault.json":       `{"key": "secret-4"}`,
+		"resources/s.yaml": component("vault", "secretstores.local.file", "{name: secretsFile, value: vault.json}"),
+	})
+	require.NoError(t, err)
+	assert.NotRegexp(t, `secret-\d`, render(t, p))
+	assert.Equal(t, map[string]any{"A": "public", "C": "own"}, p.Values.Apps["orders"].Env)
+	assert.Equal(t, map[string]map[string]string{"orders": {"B": "secret-1", "D": "secret-3"}}, p.SecretEnv)
+	content, err := p.ReadSecretFiles()
+	require.NoError(t, err)
+	assert.Equal(t, map[string][]byte{"vault.json": []byte(`{"key": "secret-4"}`)}, content)
+}
+
+func TestAppsKeepTheirOwnResourcesAndImages(t *testing.T) {
+	p, err := project(t, files{
+		"dapr.yaml": `version: 1
+apps:
+- {appID: orders, appDirPath: ., appPort: 0, command: [serve], resourcesPaths: [resources]}
+- {appID: orders, appDirPath: ., appPort: 0, command: [serve], resourcesPaths: [resources]}
+- {appID: stock, appDirPath: stock, resourcesPaths: [../resources, more], configFilePath: config.yaml}
+- {appID: mail, appDirPath: ., command: [local-only], containerImage: "mail:1"}
+`,
+		"resources/a.yaml":  component("one", "state.sqlite", "{name: connectionString, value: one.db}, {name: keyPrefix, value: none}"),
+		"stock/more/b.yaml": component("two", "state.sqlite", "{name: connectionString, value: two.db}") + component("locks", "lock.redis", `{name: redisHost, value: "localhost:6379"}`),
+		"stock/config.yaml": "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: Mine}\nspec: {workflow: {onCodeMismatch: fail}}\n",
+		"stock/Dockerfile":  "FROM base\n",
+	})
+	require.NoError(t, err)
+	assert.Equal(t, 2, p.Values.Apps["orders"].Replicas)
+	assert.Equal(t, map[string]string{"shop": p.Dir, "shop-stock": filepath.Join(p.Dir, "stock")}, p.Builds)
+	assert.Empty(t, p.Values.Apps["mail"].Command)
+	assert.Equal(t, "shop-stock", p.Values.Apps["stock"].Annotations["dapr.io/config"])
+	assert.Contains(t, strings.Join(p.Warnings, "\n"), "onCodeMismatch: fail")
+	stores := p.Values.Postgres.Components
+	require.Len(t, stores, 2)
+	assert.Equal(t, []string{"orders", "stock"}, stores[0]["scopes"])
+	assert.Equal(t, []string{"stock"}, stores[1]["scopes"])
+	assert.Len(t, p.Values.Redis.Components, 1)
+	manifest := render(t, p)
+	for _, want := range []string{"value: dapr_one_", "value: dapr_two_", "name: keyPrefix"} {
+		assert.Contains(t, manifest, want)
+	}
+	assert.NotContains(t, manifest, "localhost")
+}
+
+func TestRefusals(t *testing.T) {
+	apps := func(entries ...string) string { return "version: 1\napps:\n- " + strings.Join(entries, "\n- ") + "\n" }
+	resources := func(text string) files { return files{"resources/a.yaml": text} }
+	for want, given := range map[string]files{
+		`"My Shop" cannot name a release`:   {"dapr.yaml": "name: My Shop\n" + oneApp},
+		"the control plane's release":       {"dapr.yaml": "name: dapr\n" + oneApp},
+		"has no image: put a Dockerfile":    {"Dockerfile": ""},
+		`such as "WORKDIR /app"`:            {"dapr.yaml": apps("{appID: a, appDirPath: resources}"), "Dockerfile": "FROM a\nWORKDIR /src\nFROM b\n"},
+		`"Orders" cannot name a Deployment`: {"dapr.yaml": apps("{appID: Orders, appDirPath: .}")},
+		`move it to "steps"`:                {"dapr.yaml": apps("{appID: a, appDirPath: .}", "{appID: b, appDirPath: ., dependsOn: {a: completed}}")},
+		"the entries of the app a differ":   {"dapr.yaml": apps("{appID: a, appDirPath: .}", "{appID: a, appDirPath: ., env: {A: b}}")},
+		"createService, but no appPort":     {"dapr.yaml": apps("{appID: a, appDirPath: ., createService: true}")},
+		"rename one of them": {
+			"dapr.yaml": apps("{appID: a, appDirPath: ., resourcesPaths: [a]}", "{appID: b, appDirPath: ., resourcesPaths: [b]}"),
+			"a/c.yaml":  component("c", "bindings.http", `{name: url, value: "http://a"}`), "b/c.yaml": component("c", "bindings.http", `{name: url, value: "http://b"}`),
+		},
+		"use a type such as vector.postgresql": resources(component("c", "vector.sqlite", "{name: connectionString, value: v.db}")),
+		"in the sidecar's memory":              resources(component("c", "pubsub.in-memory", "")),
+		"names this machine":                   resources(component("c", "state.postgresql", `{name: connectionString, value: "host=localhost password=hunter2"}`)),
+		"has an envRef":                        resources(component("c", "state.postgresql", "{name: connectionString, envRef: DATABASE}")),
+		"reads variables":                      resources(component("c", "secretstores.local.env", "")),
+		"names a file of this machine":         resources(component("c", "crypto.dapr.localstorage", "{name: path, value: keys}")),
+		`does not accept the name "myStore"`:   resources(component("myStore", "state.sqlite", "{name: connectionString, value: s.db}")),
+		"too long for a table":                 resources(component(strings.Repeat("s", 25), "state.sqlite", "{name: connectionString, value: s.db}")),
+		"a.yaml:":                              resources("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\n"),
+	} {
+		_, err := project(t, given)
+		if assert.ErrorContains(t, err, want) {
+			assert.NotContains(t, err.Error(), "hunter2")
+		}
+	}
+}
