@@ -1,0 +1,172 @@
+// Package podcheck replays the unfinished workflows of an app in a cluster against the code in an image.
+//
+// The code runs in a short-lived pod, so the user's machine needs neither Linux nor a container engine. In that pod, a
+// relay takes the sidecar's place, and leads to the sealed sidecar of package workflowcheck on the user's machine. The
+// histories pass through this process, and are not written to its disk.
+package podcheck
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/workflowcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// Checker checks the apps of one namespace.
+type Checker struct {
+	*cmdutil.Factory
+	Cluster   *kubernetes.Client
+	Namespace string
+	// Timeout limits each start of a pod, with the pull of its image.
+	Timeout time.Duration
+}
+
+// App is a running app. Close it after use.
+type App struct {
+	// Source has its unfinished instances.
+	workflowcheck.Source
+	closers []func()
+}
+
+// Close ends the connections to the app's sidecar.
+func (a *App) Close() {
+	for _, closeOne := range a.closers {
+		closeOne()
+	}
+}
+
+// Open lists the unfinished instances of an app.
+func (c Checker) Open(ctx context.Context, appID string) (_ *App, err error) {
+	finder, err := sidecars.NewFinder(c.Factory, c.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	found, err := finder.Find(ctx, c.Namespace, appID)
+	if err != nil {
+		return nil, err
+	}
+	engine, err := workflows.Open(ctx, actors.Sidecars{Set: found}, c.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	app := &App{closers: []func(){engine.Close}}
+	defer func() {
+		if err != nil {
+			app.Close()
+		}
+	}()
+	app.Source, err = workflowcheck.FromApp(ctx, engine, workflowapi.Query{})
+	if sidecarapi.ErrorCode(err) == attention.CodeNoWorkflows {
+		return app, nil // The app has no actor store.
+	}
+	if err != nil || len(app.Instances) == 0 {
+		return app, err
+	}
+	appStores, err := stores.Open(ctx, found)
+	if err != nil {
+		return nil, err
+	}
+	app.closers = append(app.closers, appStores.Close)
+	app.Files = workflowcheck.FilesOfApp(ctx, appStores)
+	return app, nil
+}
+
+// Code is a version of an app.
+type Code struct {
+	// Pod is the app's pod as the cluster admits it, with its sidecar.
+	Pod *corev1.Pod
+	// Objects are those of its release, and SecretFiles is the data of its projectchart.FilesSecret.
+	Objects     []*unstructured.Unstructured
+	SecretFiles map[string][]byte
+}
+
+// Replay replays the instances of an app against a version of its code.
+func (c Checker) Replay(ctx context.Context, app *App, code Code) (workflowcheck.Report, error) {
+	dir, err := os.MkdirTemp("", "dapr-check-")
+	if err != nil {
+		return workflowcheck.Report{}, err
+	}
+	defer os.RemoveAll(dir)
+	secretStores, err := writeComponents(dir, app.AppID, code)
+	if err != nil {
+		return workflowcheck.Report{}, fmt.Errorf("write the components of the check: %w", err)
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	pods := &launcher{Checker: c, whole: code.Pod, fail: fail}
+	quiet := func(string, ...any) {} // They describe the sealed sidecar, which the user has not asked for.
+	sealed := workflowcheck.Sealed{
+		Factory: c.Factory, Resources: []string{dir}, TurnTimeout: workflowcheck.DefaultTurnTimeout, Launch: pods.launchWithin(ctx),
+		World: testworld.Options{StartTimeout: c.Timeout, Real: secretStores, Info: quiet, Warn: quiet},
+	}
+	report, err := sealed.Check(ctx, app.Source)
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return report, err
+}
+
+// writeComponents writes the app's components into a directory, so that the sealed sidecar has stores with their names.
+// An app may read secrets at its start, so it gets those that its pod would get. It returns the names of their stores.
+func writeComponents(dir, appID string, code Code) (secretStores []string, err error) {
+	var text []byte
+	for _, object := range code.Objects {
+		var c resource.Component
+		if object.GetKind() != resource.KindComponent || !inScope(object, appID) {
+			continue
+		}
+		c.APIVersion = object.GetAPIVersion()
+		c.Kind = resource.KindComponent
+		c.Metadata.Name = object.GetName()
+		c.Spec.Type, _, _ = unstructured.NestedString(object.Object, "spec", "type")
+		settings, _, _ := unstructured.NestedFieldNoCopy(object.Object, "spec", "metadata")
+		if err := projectchart.Convert(settings, &c.Spec.Metadata); err != nil {
+			return nil, err
+		}
+		for _, setting := range c.Spec.Metadata {
+			if setting.Name != "secretsFile" || setting.Value == nil {
+				continue
+			}
+			key := path.Base(string(*setting.Value))
+			*setting.Value = resource.Value(filepath.Join(dir, key))
+			if content, found := code.SecretFiles[key]; found {
+				if err := os.WriteFile(string(*setting.Value), content, 0o600); err != nil {
+					return nil, err
+				}
+			}
+			secretStores = append(secretStores, c.Name())
+		}
+		document, err := json.Marshal(c)
+		if err != nil {
+			return nil, err
+		}
+		text = fmt.Appendf(text, "---\n%s\n", document)
+	}
+	return secretStores, os.WriteFile(filepath.Join(dir, "components.yaml"), text, 0o600)
+}
+
+func inScope(object *unstructured.Unstructured, appID string) bool {
+	scopes, _, _ := unstructured.NestedStringSlice(object.Object, "scopes")
+	return len(scopes) == 0 || slices.Contains(scopes, appID)
+}

@@ -1,0 +1,145 @@
+package release
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/image"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+)
+
+// injectorTimeout is how long a new injector may take to become reachable.
+const injectorTimeout = time.Minute
+
+// isControlPlaneMissing reports false for a user who may not look. The test of the injector then decides.
+func (d *Deployment) isControlPlaneMissing(ctx context.Context) (bool, error) {
+	if err := installation.RefuseForeign(ctx, d.Cluster.Clientset, installation.DefaultNamespace, true); err != nil {
+		return false, err
+	}
+	found, err := installation.Running(ctx, d.Cluster.Clientset, d.Namespace)
+	if apierrors.IsForbidden(err) {
+		return false, nil
+	}
+	return len(found) == 0, err
+}
+
+// installControlPlane takes the runtime's image from the project's registry, if it has one.
+func (d *Deployment) installControlPlane(ctx context.Context) error {
+	values := helm.Values{}
+	var logins auths
+	if registry := d.Builder.Registry; registry != "" {
+		if err := d.PushRuntime(ctx, registry); err != nil {
+			return err
+		}
+		values.Put(registry, "global", "registry")
+		ref, err := image.Reference(registry, d.Builder.Insecure)
+		if err != nil {
+			return err
+		}
+		if logins, err = d.loginsFor(ctx, nil, ref.String()); err != nil {
+			return err
+		}
+	}
+	if len(logins) > 0 {
+		values.Put(pullSecret, "global", "imagePullSecrets")
+	}
+	options := installer.InstallOptions{Values: values, Wait: true, Timeout: d.Timeout}
+	options.PrepareIn = func(ctx context.Context, namespace string) error { return d.storeLogins(ctx, namespace, logins) }
+	_, err := installer.New(d.Cluster).InstallAnywhere(ctx, options, d.UI)
+	return err
+}
+
+// commonArchitecture returns that of most nodes, or "" if the user may not list them.
+func (d *Deployment) commonArchitecture(ctx context.Context) (common string) {
+	nodes, err := d.Cluster.Clientset.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: corev1.LabelOSStable + "=linux", ResourceVersion: "0"})
+	if err != nil {
+		d.UI.Warning("The nodes cannot be listed, so the images get the architecture of your container engine. To choose another: --set architecture=amd64")
+		return ""
+	}
+	counts := make(map[string]int)
+	for i := range nodes.Items {
+		counts[nodes.Items[i].Labels[corev1.LabelArchStable]]++
+	}
+	for _, architecture := range slices.Sorted(maps.Keys(counts)) {
+		if counts[architecture] > counts[common] {
+			common = architecture
+		}
+	}
+	return common
+}
+
+// prepareNodes checks that the cluster admits the apps' pods with their sidecars, and lets it pull their images.
+func (d *Deployment) prepareNodes(ctx context.Context) error {
+	rendered, err := d.render(ctx, d.Values)
+	if err != nil {
+		return err
+	}
+	objects, err := d.objectsOf(rendered)
+	if err != nil {
+		return err
+	}
+	var images []string
+	for _, deployment := range deploymentsIn(objects) {
+		pod, err := d.admit(ctx, deployment)
+		if err != nil {
+			return err
+		}
+		for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
+			if c.Name == projectchart.AppContainer || c.Name == podcheck.SidecarContainer {
+				images = append(images, c.Image)
+			}
+		}
+	}
+	return d.providePullSecret(ctx, images)
+}
+
+// admit returns the pod of a Deployment as the cluster would create it. With the injector down, that pod would have no
+// sidecar.
+func (d *Deployment) admit(ctx context.Context, deployment *unstructured.Unstructured) (*corev1.Pod, error) {
+	var typed appsv1.Deployment
+	if err := projectchart.Convert(deployment.Object, &typed); err != nil {
+		return nil, err
+	}
+	pod := &corev1.Pod{ObjectMeta: typed.Spec.Template.ObjectMeta, Spec: typed.Spec.Template.Spec}
+	pod.GenerateName = typed.Name + "-"
+	ctx = kubernetes.WithWarnings(ctx, func(string) {}) // Helm's request shows them.
+	ctx, cancel := context.WithTimeout(ctx, injectorTimeout)
+	defer cancel()
+	for {
+		admitted, err := d.Cluster.Clientset.CoreV1().Pods(d.Namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		if err == nil && podcheck.Container(admitted, podcheck.SidecarContainer) != nil {
+			return admitted, nil
+		}
+		// A new namespace lacks its service account for a moment, which is a refusal too.
+		isFinal := apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && d.hasServiceAccount(ctx)
+		if !isFinal && backoff.Sleep(ctx, time.Second) {
+			continue
+		}
+		if err == nil {
+			err = errors.New(`they would get no sidecar; "dapr doctor -k" says why`)
+		}
+		return nil, fmt.Errorf("the cluster cannot run the pods of the app %s: %w", typed.Name, err)
+	}
+}
+
+// hasServiceAccount reports whether the namespace has its default service account, as far as the user can tell.
+func (d *Deployment) hasServiceAccount(ctx context.Context) bool {
+	_, err := d.Cluster.Clientset.CoreV1().ServiceAccounts(d.Namespace).Get(ctx, "default", metav1.GetOptions{})
+	return !apierrors.IsNotFound(err)
+}
