@@ -3,5 +3,5 @@ WORKDIR /app
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev
 COPY app.js ./
-USER node
+USER 65532
 CMD ["node", "app.js"]

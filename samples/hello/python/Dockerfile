@@ -1,5 +1,5 @@
 FROM python:3.13-slim
 WORKDIR /app
 COPY app.py ./
-USER nobody
+USER 65532
 CMD ["python3", "-u", "app.py"]

@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/initcmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/inject"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/backup"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/deploy"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/mcp"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/migrate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/newcmd"
@@ -144,6 +145,8 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	testCmd := withJSONErrors(testcmd.NewCmdTest(f), "advance", "calls", "configure", "events", "fault", "mock", "quiet", "received", "reset", "trigger")
 	addGroup(cmd, "Test and find problems", testCmd, lint.NewCmdLint(f), doctor.NewCmdDoctor(f))
 	addGroup(cmd, "Deploy to Kubernetes",
+		deploy.NewCmdDeploy(f),
+		deploy.NewCmdUndeploy(f),
 		annotate.NewCmdAnnotate(f),
 		inject.NewCmdInject(f),
 		image.NewCmdImage(f),
