@@ -151,7 +151,7 @@ test-walkthrough: build ## run the walkthrough and the upgrade from the previous
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS   ?= 2
-FIRST_HALF := ^Test(AirGapped|BrokenReplica|HighAvailability|Migration|Operations|Actors|MovingState|Testcontainers)$$
+FIRST_HALF := ^Test(AirGapped|BrokenReplica|HighAvailability|Migration|Operations|Actors|MovingState|Testcontainers|Deploy)$$
 test-kubernetes: build ## run all tests that need a cluster, in two clusters (root)
 	@.ci/deps cluster apps previous docker
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
@@ -242,6 +242,8 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	$(SETTINGS) $(TEST) -run '^$$' -bench Search -benchtime 200x -timeout 1h ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Vectors -benchtime 200x -timeout 2h ./test/bench $(if $(VECTORS),-vectors $(VECTORS))
 	$(SETTINGS) $(TEST) -run '^$$' -bench VectorMemory -benchtime 30x ./test/bench
+	@.ci/deps cluster docker
+	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '^$$' -bench Deploy -benchtime 3x -timeout 1h
 	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 24s)
 
 SOAK_TIME ?= 30m

@@ -30,7 +30,7 @@ func BenchmarkJoin(b *testing.B) {
 			return time.Since(begin)
 		}
 	}
-	compare(b, "start", starting(func(b *testing.B) *process {
+	compare(b, "start", "port-forward", "session", starting(func(b *testing.B) *process {
 		_, p := m.portForward(b, "shop", "3000")
 		return p
 	}), starting(func(b *testing.B) *process { return m.join(b, "shop", "ann").process }))
@@ -51,28 +51,28 @@ func BenchmarkJoin(b *testing.B) {
 		}
 	}
 	// The pod's app calls the local one through its sidecar. The baseline has no sidecar.
-	compare(b, "call-in", calling(app+"/name", batch), calling(fmt.Sprintf("%s/repeat/%d/front/ann", app, batch), 1))
+	compare(b, "call-in", "port-forward", "session", calling(app+"/name", batch), calling(fmt.Sprintf("%s/repeat/%d/front/ann", app, batch), 1))
 	const invoke = "/v1.0/invoke/shop/method/name"
-	compare(b, "call-out", calling(sidecar+invoke, batch), calling(ann.api+invoke, batch))
+	compare(b, "call-out", "port-forward", "session", calling(sidecar+invoke, batch), calling(ann.api+invoke, batch))
 }
 
 // measure does some work, and returns the time that counts.
 type measure func(*testing.B) time.Duration
 
 // compare reports the medians of two measures. They take turns, so that other load on the machine slows both.
-func compare(b *testing.B, name string, portForward, session measure) {
+func compare(b *testing.B, name, baselineName, ownName string, baseline, own measure) {
 	b.Run(name, func(b *testing.B) {
 		var times [2][]time.Duration
 		for b.Loop() {
-			times[0], times[1] = append(times[0], portForward(b)), append(times[1], session(b))
+			times[0], times[1] = append(times[0], baseline(b)), append(times[1], own(b))
 		}
 		median := func(all []time.Duration) float64 {
 			slices.Sort(all)
 			return all[len(all)/2].Seconds() * 1000
 		}
 		b.ReportMetric(0, "ns/op")
-		b.ReportMetric(median(times[0]), "ms/port-forward")
-		b.ReportMetric(median(times[1]), "ms/session")
+		b.ReportMetric(median(times[0]), "ms/"+baselineName)
+		b.ReportMetric(median(times[1]), "ms/"+ownName)
 		b.ReportMetric(median(times[1])/median(times[0]), "ratio")
 	})
 }

@@ -1,0 +1,143 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/dockerengine"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+)
+
+// project is one of "dapr new" in the home directory. Its namespace enforces the Pod Security Standard "restricted".
+type project struct {
+	cluster
+	name string
+	// flags are given to each deployment.
+	flags []string
+}
+
+func (c cluster) newProject(t testing.TB, e *dockerengine.Engine, name, language string) *project {
+	t.Helper()
+	c.dapr(t, "new", name, "--language", language)
+	p := c.restrictedProject(t, name)
+	e.ProvideBases(t, p.path("Dockerfile"))
+	return p
+}
+
+func (c cluster) restrictedProject(t testing.TB, name string) *project {
+	t.Helper()
+	c.kubectl(t, "create", "namespace", name)
+	c.kubectl(t, "label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted")
+	return &project{cluster: c, name: name}
+}
+
+// removeProjects leaves the cluster as the other tests expect it.
+func (c cluster) removeProjects(t testing.TB, names ...string) {
+	t.Helper()
+	c.kubectl(t, append([]string{"delete", "namespace", "--ignore-not-found"}, names...)...)
+	c.dapr(t, "uninstall", "-k", "--all", "--yes")
+}
+
+func (p *project) path(file string) string { return filepath.Join(p.home, p.name, file) }
+
+func (p *project) args(more ...string) []string {
+	return append(append([]string{"deploy", "-f", p.name}, p.flags...), more...)
+}
+
+// edit replaces a text in a file, until undo is called.
+func (p *project) edit(t testing.TB, file, old, text string) (undo func()) {
+	t.Helper()
+	before, err := os.ReadFile(p.path(file))
+	require.NoError(t, err)
+	require.Contains(t, string(before), old)
+	require.NoError(t, os.WriteFile(p.path(file), []byte(strings.Replace(string(before), old, text, 1)), 0o600))
+	return func() { require.NoError(t, os.WriteFile(p.path(file), before, 0o600)) }
+}
+
+func (p *project) helm(t testing.TB, args ...string) string {
+	t.Helper()
+	out, err := p.run(t, filepath.Join(p.bin, "helm"), append(args, "--namespace", p.name)...)
+	require.NoError(t, err, out)
+	return out
+}
+
+func (p *project) invoke(t testing.TB, app string, args ...string) string {
+	t.Helper()
+	return p.dapr(t, append([]string{"invoke", "-k", "-n", p.name, "-a", app}, args...)...)
+}
+
+func (p *project) order(t testing.TB, id string, total int) string {
+	t.Helper()
+	return p.invoke(t, "orders", "-m", "orders", "-d", fmt.Sprintf(`{"id": %q, "item": "hat", "total": %d}`, id, total))
+}
+
+// awaitGet waits until a route of an app responds with a text.
+func (p *project) awaitGet(t testing.TB, app, route, want string) {
+	t.Helper()
+	eventually.NoError(t, 2*time.Minute, func() error {
+		if out, _ := p.run(t, p.cli, "invoke", "-k", "-n", p.name, "-a", app, "-v", "GET", "-m", route); !strings.Contains(out, want) {
+			return fmt.Errorf("%s of %s: %s", route, app, out)
+		}
+		return nil
+	})
+}
+
+// inBackground starts a dapr command. wait returns its error.
+func (p *project) inBackground(t testing.TB, args ...string) (screen *background, wait func() error) {
+	t.Helper()
+	screen = &background{}
+	cmd := exec.CommandContext(t.Context(), p.cli, args...)
+	cmd.Env = p.env
+	cmd.Dir = p.home
+	cmd.Stdout = screen
+	cmd.Stderr = screen
+	require.NoError(t, cmd.Start())
+	return screen, func() error {
+		err := cmd.Wait()
+		t.Logf("$ dapr %s\n%s", strings.Join(args, " "), screen.text())
+		return err
+	}
+}
+
+// customers place orders at the Service of the app orders, and repeat none.
+type customers struct {
+	stop func()
+	// placed and failures are valid after stop has returned.
+	placed, failures []string
+}
+
+func (p *project) startCustomers(ctx context.Context, t testing.TB) *customers {
+	t.Helper()
+	url := "http://" + p.kubectl(t, "get", "service", "orders", "-n", p.name, "-o", "jsonpath={.spec.clusterIP}") + "/orders"
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	all := &customers{stop: func() {
+		cancel()
+		running.Wait()
+	}}
+	running.Go(func() {
+		for n := 0; ctx.Err() == nil; n++ {
+			id := fmt.Sprint("steady-", n)
+			out, err := exec.Command(filepath.Join(p.dir, "in-node"), "curl", "--silent", "--show-error", "--fail-with-body", "--max-time", "60", "--noproxy", "*",
+				"--json", `{"id": "`+id+`", "item": "hat", "total": 20}`, url).CombinedOutput()
+			if err != nil {
+				all.failures = append(all.failures, fmt.Sprintf("%s %s: %s", time.Now().Format(time.TimeOnly), id, out))
+			} else {
+				all.placed = append(all.placed, id)
+			}
+			time.Sleep(300 * time.Millisecond)
+		}
+	})
+	return all
+}

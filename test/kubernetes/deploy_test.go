@@ -1,0 +1,240 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/dockerengine"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+)
+
+// shopStory is the life of the Python project in a cluster that is empty at first.
+type shopStory struct {
+	*project
+	engine    *dockerengine.Engine
+	registry  *dockerengine.Registry
+	customers *customers
+}
+
+func TestDeploy(t *testing.T) {
+	c, e := startedCluster(t).withEngine(t)
+	c.loadServers(t)
+	s := &shopStory{project: c.newProject(t, e, "shop", "python"), engine: e, registry: c.startRegistry(t, e, registryPassword)}
+	defer c.removeProjects(t, "shop")
+	s.flags = []string{"--set", "apps.orders.service=ClusterIP"}
+	// Each charge leaves a key of its own, and billing needs a secret at its start.
+	s.edit(t, "billing.py", `f"charge-{order_id}"`, `f"charge-{order_id}@{os.urandom(8).hex()}"`)
+	s.edit(t, "checkout.py", "runtime = ", "assert dapr.get_secret(\"secrets\", \"key\").secret[\"key\"] == \"k1\"\nruntime = ")
+	require.NoError(t, os.WriteFile(s.path("secrets.json"), []byte(`{"key": "k1"}`), 0o600))
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	c.runSteps(t, []step{
+		{name: "it checks before it changes anything", do: s.refusals},
+		{name: "the first deployment installs the control plane", do: s.first},
+		{name: "customers begin to order", do: func(t *testing.T, _ cluster) { s.customers = s.startCustomers(ctx, t) }},
+		{name: "a repetition changes nothing", do: s.repetition, optional: true},
+		{name: "a good change is checked and deployed", do: s.goodChange},
+		{name: "a breaking change is refused", do: s.breakingChange},
+		{name: "a crash is rolled back", do: s.crash},
+		{name: "a killed deployment of a crash is rolled back by the next one", do: s.killed},
+		{name: "no rollback breaks the orders of the new code", do: s.noRollback},
+		{name: "no order has failed, or was lost or charged twice", do: s.count, optional: true},
+		{name: "Helm rolls back, and renders the same from an export", do: s.withHelm, optional: true},
+		{name: "the data survives a removal", do: s.removal},
+		{name: "the data is deleted on request", do: s.deletion},
+	})
+}
+
+func (s *shopStory) revisions(t *testing.T) string {
+	t.Helper()
+	return s.kubectl(t, "get", "secrets,deployments", "-n", s.name, "-o", `jsonpath={range .items[*]}{.metadata.name}:{.metadata.generation}:{.metadata.labels.status} {end}`)
+}
+
+func (s *shopStory) refusals(t *testing.T, c cluster) {
+	require.Contains(t, c.daprFails(t, s.args()...), "--image-registry registry.example.com/team")
+	registry := "--image-registry=" + s.registry.Host + "/team"
+	require.Contains(t, c.daprFails(t, s.args(registry)...), "docker login")
+	s.engine.Login(t, s.registry)
+	require.Regexp(t, "add --yes.*no control plane", c.daprFails(t, s.args(registry)...))
+
+	out := c.dapr(t, s.args(registry, "--dry-run")...)
+	require.Contains(t, out, "create StatefulSet shop-postgres")
+	require.Contains(t, out, "The apps do not get the secrets")
+	require.Empty(t, s.revisions(t))
+	require.NotContains(t, s.registry.Requests(), "PUT ")
+}
+
+func (s *shopStory) first(t *testing.T, c cluster) {
+	out := c.dapr(t, s.args("--image-registry", s.registry.Host+"/team", "--upload-secrets", "--yes")...)
+	require.Contains(t, out, "dapr dashboard -k --namespace shop")
+	require.Equal(t, 1, strings.Count(out, "Store your login"))
+	require.NotContains(t, s.helm(t, "get", "all", "shop"), "k1")
+
+	s.order(t, "hat-1", 20)
+	s.order(t, "piano-1", 5000)
+	s.awaitGet(t, "billing", "invoices/hat-1", `"total":20`)
+}
+
+func (s *shopStory) repetition(t *testing.T, c cluster) {
+	before := s.revisions(t)
+	require.Contains(t, c.dapr(t, s.args("--upload-secrets")...), "up to date")
+	require.Contains(t, c.dapr(t, s.args("--dry-run")...), "would not change")
+	require.Regexp(t, `change Deployment billing\n(.*\n)+\+  replicas: 2\n`, c.dapr(t, s.args("--dry-run", "--set", "apps.billing.replicas=2")...))
+	require.Regexp(t, "add --yes.*PostgreSQL changes from the bundled server to mine", c.daprFails(t, s.args("--set", "postgres.connectionSecret=mine")...))
+
+	// An object that somebody else has created is never taken over.
+	c.kubectl(t, "create", "service", "clusterip", "billing", "--tcp=1", "-n", s.name)
+	require.Contains(t, c.daprFails(t, s.args("--set", "apps.billing.service=ClusterIP")...), `Service "billing"`)
+	c.kubectl(t, "delete", "service", "billing", "-n", s.name)
+	require.Equal(t, before, s.revisions(t))
+}
+
+func (s *shopStory) goodChange(t *testing.T, c cluster) {
+	s.edit(t, "orders.py", "No order has this ID.", "There is no such order.")
+	screen, wait := s.inBackground(t, s.args()...)
+	eventually.NoError(t, time.Minute, func() error { return screen.says("Building the image") })
+	second, secondErr := c.run(t, c.cli, s.args()...)
+	require.NoError(t, wait())
+	require.Regexp(t, `✅  Replaying \d+ unfinished workflows? of orders`, screen.text())
+	// The second command gives up or has waited, depending on how long the first one takes.
+	require.Contains(t, second, "Another command has locked the release")
+	require.Equal(t, secondErr == nil, strings.Contains(second, "up to date"), second)
+	require.Regexp(t, `\n2\s.*deployed.*\n$`, s.helm(t, "history", "shop"))
+	s.awaitGet(t, "orders", "orders/none", "There is no such order.")
+}
+
+const approval = "    if order.total > APPROVAL_LIMIT:\n"
+
+func (s *shopStory) breakingChange(t *testing.T, c cluster) {
+	before := s.revisions(t)
+	defer s.edit(t, "checkout.py", approval, "    yield ctx.call_activity(announce, input=Sale(order_id=\"x\", item=\"x\", total=1))\n"+approval)()
+	out := c.daprFails(t, s.args("--yes")...)
+	require.Regexp(t, `would break.*\n  Instances: .*piano-1`, out)
+	require.Equal(t, before, s.revisions(t))
+	eventually.NoError(t, time.Minute, func() error {
+		if left := c.kubectl(t, "get", "jobs,pods", "-n", s.name, "-o", "name"); strings.Contains(left, "dapr-check") {
+			return fmt.Errorf("the check has left %s", left)
+		}
+		return nil
+	})
+}
+
+const billingStart = `if __name__ == "__main__":`
+
+func (s *shopStory) crash(t *testing.T, c cluster) {
+	defer s.edit(t, "billing.py", billingStart, "raise KeyError('no tax rate')\n"+billingStart)()
+	out := c.daprFails(t, s.args()...)
+	require.Contains(t, out, "| KeyError: 'no tax rate'")
+	require.Contains(t, out, "was rolled back")
+	require.Regexp(t, `\n3\s.*failed.*\n4\s.*deployed.*Rollback to 2`, s.helm(t, "history", "shop"))
+}
+
+func (s *shopStory) killed(t *testing.T, c cluster) {
+	defer s.edit(t, "billing.py", billingStart, "raise KeyError('no currency')\n"+billingStart)()
+	c.killAt(t, "Waiting for billing", s.args()...)
+	out := c.daprFails(t, s.args()...)
+	require.Contains(t, out, "no currency")
+	require.Contains(t, out, "Rolling back to revision 4")
+}
+
+// noRollback lets billing crash only after the new code of orders has taken an order that the old code does not fit.
+func (s *shopStory) noRollback(t *testing.T, c cluster) {
+	s.edit(t, "checkout.py", approval, "    if order.total == 777:\n        yield ctx.wait_for_external_event(\"gift\")\n"+approval)
+	undo := s.edit(t, "billing.py", billingStart,
+		"import time\nwhile not dapr.get_state(STORE, 'crash').data:\n    time.sleep(0.5)\nraise KeyError('no paper')\n"+billingStart)
+	screen, wait := s.inBackground(t, s.args()...)
+	eventually.NoError(t, 4*time.Minute, func() error { return screen.says("Waiting for billing") })
+	c.kubectl(t, "rollout", "status", "-n", s.name, "deployment/orders", "--timeout=180s")
+	eventually.NoError(t, time.Minute, func() error {
+		if pods := c.kubectl(t, "get", "pods", "-n", s.name, "-l", "app.kubernetes.io/name=orders", "-o", "name"); strings.Contains(pods, "\n") {
+			return fmt.Errorf("an old pod is left: %s", pods)
+		}
+		return nil
+	})
+	s.order(t, "gift-1", 777)
+	c.dapr(t, "state", "set", "-k", "-n", s.name, "-a", "billing", "crash", "1")
+	require.Error(t, wait())
+	require.Regexp(t, `(?s)no paper.*Instances: gift-1.*was not rolled back.*helm rollback shop 6 -n shop`, screen.text())
+
+	undo()
+	c.dapr(t, s.args()...)
+	c.dapr(t, "workflow", "raise-event", "-k", "-n", s.name, "-a", "orders", "gift-1/gift")
+	s.awaitGet(t, "billing", "invoices/gift-1", `"total":777`)
+}
+
+func (s *shopStory) count(t *testing.T, c cluster) {
+	s.customers.stop()
+	t.Logf("%d orders", len(s.customers.placed))
+	assert.Empty(t, s.customers.failures)
+	require.Greater(t, len(s.customers.placed), 100)
+	var keys string
+	eventually.NoError(t, time.Minute, func() error {
+		keys = c.kubectl(t, "exec", "-n", s.name, "shop-postgres-0", "--", "sh", "-c",
+			`PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -U postgres -Atc "select key from dapr_statestore_state where key like 'billing%'"`) + "\n"
+		for _, id := range s.customers.placed {
+			if !strings.Contains(keys, "invoice-"+id+"\n") {
+				return fmt.Errorf("the order %s has no invoice", id)
+			}
+		}
+		return nil
+	})
+	for _, id := range s.customers.placed {
+		assert.Equal(t, 1, strings.Count(keys, "charge-"+id+"@"), "the charges of %s", id)
+	}
+}
+
+func (s *shopStory) withHelm(t *testing.T, c cluster) {
+	values := filepath.Join(c.home, "values.yaml")
+	image := regexp.MustCompile(`shop: (\S+@sha256:\w+)`).FindStringSubmatch(s.helm(t, "get", "values", "shop"))
+	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, architecture: %s, imagePullSecrets: [dapr-registry]}", image[1],
+		c.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.architecture}")), 0o600))
+	c.dapr(t, s.args("--export", "chart")...)
+	chart := filepath.Join(c.home, "chart")
+	s.helm(t, "lint", chart, "--strict", "--values", values)
+	require.Equal(t, strings.Fields(s.helm(t, "get", "manifest", "shop")), strings.Fields(s.helm(t, "template", "shop", chart, "--values", values)))
+
+	s.helm(t, "rollback", "shop", "6", "--wait")
+	require.Contains(t, c.dapr(t, s.args("--dry-run")...), "change Deployment orders")
+}
+
+func (s *shopStory) removal(t *testing.T, c cluster) {
+	require.Contains(t, c.daprFails(t, "undeploy", "-f", "shop", "--delete-data", "--yes"), "the project is deployed")
+	c.dapr(t, "undeploy", "-f", "shop")
+	require.Empty(t, c.kubectl(t, "get", "pods,services,components", "-n", s.name, "-o", "name"))
+	require.Contains(t, c.dapr(t, "undeploy", "-f", "shop"), "is not deployed")
+
+	s.flags = append(s.flags, "--image-registry", s.registry.Host+"/team")
+	require.Regexp(t, "add --yes.*cannot be checked", c.daprFails(t, s.args()...))
+	c.dapr(t, s.args("--yes")...)
+	s.invoke(t, "orders", "-m", "orders/piano-1/approve")
+	s.awaitGet(t, "billing", "invoices/piano-1", `"total":5000`)
+	require.Contains(t, s.order(t, "hat-1", 20), "exists already")
+}
+
+func (s *shopStory) deletion(t *testing.T, c cluster) {
+	s.order(t, "piano-2", 5000)
+	c.dapr(t, "undeploy", "-f", "shop")
+	c.kubectl(t, "delete", "secret", "shop-passwords", "-n", s.name)
+	require.Contains(t, c.daprFails(t, s.args("--yes")...), "its password is gone")
+	require.Contains(t, c.daprFails(t, "undeploy", "-f", "shop", "--delete-data"), "add --yes")
+	require.Contains(t, c.dapr(t, "jobs", "-k", "-n", s.name), "piano-2")
+
+	c.dapr(t, "undeploy", "-f", "shop", "--delete-data", "--yes")
+	require.Equal(t, "secret/dapr-registry", c.kubectl(t, "get", "secrets,leases,persistentvolumeclaims", "-n", s.name, "-o", "name"))
+	require.NotContains(t, c.dapr(t, "jobs", "-k", "-n", s.name), "piano-2")
+	c.dapr(t, s.args("--upload-secrets")...)
+	require.NotContains(t, s.order(t, "hat-1", 30), "exists already")
+	s.awaitGet(t, "billing", "invoices/hat-1", `"total":30`)
+}

@@ -1,0 +1,51 @@
+package recipes
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/dockerengine"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+)
+
+// The Python project runs from its export without an edit, and keeps its data when its containers are replaced.
+func TestComposeExport(t *testing.T) {
+	bin := prepare(t)
+	e := dockerengine.Start(t, root)
+	e.Load(t, runtimeArchive(t, bin))
+	dir := newDir(t)
+	const text = `it's "$HOME" \ #`
+	sh(t, dir, `export HOME=$PWD PATH=$1:$PATH
+		dapr new shop --language python
+		echo '{"key": "k1"}' >shop/secrets.json
+		printf 'HIDDEN="it'"'"'s \\"\\$HOME\\" \\\\ #"\n' >shop/.env
+		sed -i 's/^common:/&\n  envFile: .env\n  env: {SHOWN: "${1}$$ $(x)"}/' shop/dapr.yaml
+		dapr deploy -f shop --export shop/compose --format compose --upload-secrets`, bin)
+	e.ProvideBases(t, filepath.Join(dir, "shop/Dockerfile"))
+	p := e.Up(t, filepath.Join(dir, "shop/compose"))
+	require.Equal(t, text+"\n${1}$$ $(x)", p.Compose(t, "exec", "-T", "orders", "printenv", "HIDDEN", "SHOWN"))
+	_, err := p.TryCompose("exec", "-T", "orders", "test", "!", "-e", "/app/compose/.dapr")
+	require.NoError(t, err, "the export's secrets are not in the image")
+
+	await := func(path, body, want string) {
+		t.Helper()
+		eventually.NoError(t, patience, func() error { return call(e.Client(), "127.0.0.1", path, body, want) })
+	}
+	await("secrets/secrets/key", "", "k1")
+	await("invoke/orders/method/orders", `{"id": "piano-1", "item": "piano", "total": 5000}`, "piano-1")
+	p.Crash(t, "orders")
+	p.Crash(t, "billing-dapr")
+	p.Compose(t, "down")
+	p.Compose(t, "up", "--wait")
+	await("invoke/orders/method/orders/piano-1/approve", "{}", "piano-1")
+	await("invoke/billing/method/invoices/piano-1", "", `"total":5000`)
+
+	list := e.Command(filepath.Join(bin, "dapr"), "workflow", "list", "-a", "orders", "--sidecars", "127.0.0.1:3500,127.0.0.1:3501")
+	list.Env = append(os.Environ(), "HOME="+dir)
+	out, err := list.CombinedOutput()
+	require.NoError(t, err, string(out))
+	require.Contains(t, string(out), "piano-1")
+}
