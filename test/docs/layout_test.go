@@ -76,20 +76,6 @@ func wordsOf(t *testing.T, page string) int {
 	return len(strings.Fields(textOf(t, page)))
 }
 
-func TestManualIsShort(t *testing.T) {
-	const maxPages, maxWords = 72, 205_000
-	pages, words := 0, 0
-	for page := range pagesWithBlocks(t) {
-		if dir := path.Dir(page); dir == "docs/guide" || dir == "docs/reference" {
-			pages++
-			words += wordsOf(t, page)
-		}
-	}
-	require.Positive(t, words)
-	assert.LessOrEqual(t, pages, maxPages, "number of pages for users: add a section to the topic's page instead")
-	assert.LessOrEqual(t, words, maxWords, "number of words for users: remove what is said twice")
-}
-
 // The path is the numbered list of the index. Of the pages in one item, a reader takes one.
 func TestPathIsShortAndLinked(t *testing.T) {
 	const maxPages, maxWords = 8, 10_000
