@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -25,6 +26,7 @@ const (
 	reasonTerminating   = "Terminating"
 	reasonInitializing  = "PodInitializing"
 	reasonFailedMount   = "FailedMount"
+	reasonOutOfMemory   = "OOMKilled"
 )
 
 // Problem is why a pod is not ready.
@@ -43,9 +45,11 @@ type Problem struct {
 	Log []string
 
 	exitCode, restarts int32
-	// ended means that the container crashed and was restarted, so the previous log
+	// ended means that the container crashed and waits for its restart, so the previous log
 	// shows the cause.
 	ended bool
+	// earlier is the last exit of a container that runs again, or nil.
+	earlier *corev1.ContainerStateTerminated
 }
 
 // String returns the problem in one line, without the log.
@@ -78,10 +82,10 @@ func (t Problem) description() string {
 		return fmt.Sprintf("the image %s is not on the node, and its pull policy is Never", t.Image)
 	case reasonCrashed:
 		return fmt.Sprintf("it ended with exit code %d%s", t.exitCode, again(t.restarts))
-	case "OOMKilled":
+	case reasonOutOfMemory:
 		return "it ran out of memory: raise its memory limit"
 	case reasonNotReady:
-		return "it is running but not ready" + colon(t.Message)
+		return "it is running but not ready" + earlierExit(t.earlier) + colon(t.Message)
 	case reasonStarting:
 		return "it is starting" + colon(t.Message)
 	case reasonTerminating:
@@ -99,6 +103,17 @@ func again(restarts int32) string {
 		return " and crashed again after a restart"
 	default:
 		return fmt.Sprintf(" and crashed again after %d restarts", restarts)
+	}
+}
+
+func earlierExit(end *corev1.ContainerStateTerminated) string {
+	switch {
+	case end == nil:
+		return ""
+	case end.Reason == reasonOutOfMemory:
+		return " (earlier, it ran out of memory)"
+	default:
+		return fmt.Sprintf(" (earlier, it ended with exit code %d)", end.ExitCode)
 	}
 }
 
@@ -163,10 +178,19 @@ func podProblem(pod *corev1.Pod) (Problem, bool) {
 		}
 	}
 	if len(all) > 0 {
-		return all[0], true
+		// A sidecar is not ready while its app restarts, so the container that has exited last is the cause.
+		return slices.MaxFunc(all, func(a, b Problem) int { return a.lastExit().Compare(b.lastExit()) }), true
 	}
 	t.Reason = reasonStarting
 	return t, true
+}
+
+// lastExit returns when a container that runs again has exited, or else the zero time.
+func (t Problem) lastExit() time.Time {
+	if t.earlier == nil {
+		return time.Time{}
+	}
+	return t.earlier.FinishedAt.Time
 }
 
 // containerProblem tells why a container is not ready. An init container that ended
@@ -179,13 +203,14 @@ func containerProblem(pod string, s *corev1.ContainerStatus) (Problem, bool) {
 		return t, false
 	case s.State.Terminated != nil:
 		return t.crashed(s.Name, s.State.Terminated, false), true
-	case last != nil && (s.State.Waiting == nil || s.State.Waiting.Reason == "CrashLoopBackOff"):
+	case last != nil && s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff":
 		return t.crashed(s.Name, last, true), true
 	case s.State.Waiting != nil:
 		t.Reason, t.Message = cmp.Or(s.State.Waiting.Reason, reasonStarting), s.State.Waiting.Message
 		return t, true
 	default:
 		t.Container, t.Reason = s.Name, reasonNotReady
+		t.earlier = last
 		return t, true
 	}
 }
@@ -196,7 +221,7 @@ func (t Problem) crashed(container string, end *corev1.ContainerStateTerminated,
 	if text := strings.TrimSpace(end.Message); text != "" {
 		t.Log = strings.Split(text, "\n")
 	}
-	if end.Reason == "OOMKilled" {
+	if end.Reason == reasonOutOfMemory {
 		t.Reason = end.Reason
 	}
 	return t

@@ -331,7 +331,7 @@ func (c *Client) addDetails(ctx context.Context, namespace string, t *Problem) {
 			message = c.lastWarning(ctx, namespace, t.Pod, func(e corev1.Event) bool { return strings.HasPrefix(e.Message, failedPull) })
 		}
 		if message == "" {
-			message = c.lastWarning(ctx, namespace, t.Pod, func(corev1.Event) bool { return true })
+			message = c.lastWarning(ctx, namespace, t.Pod, t.isExplainedBy)
 		}
 		t.Message = cmp.Or(strings.TrimPrefix(message, failedPull), t.Message)
 	}
@@ -351,6 +351,12 @@ func (c *Client) addDetails(ctx context.Context, namespace string, t *Problem) {
 			return
 		}
 	}
+}
+
+// isExplainedBy reports false for an event about another container, whose field path is like spec.containers{app}.
+func (t Problem) isExplainedBy(e corev1.Event) bool {
+	path := e.InvolvedObject.FieldPath
+	return t.Container == "" || path == "" || strings.HasSuffix(path, "{"+t.Container+"}")
 }
 
 // eventTime returns the time of an event in nanoseconds. Which field holds it depends

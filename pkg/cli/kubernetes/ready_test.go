@@ -250,3 +250,38 @@ func TestEqualProblemsArePrintedOnce(t *testing.T) {
 	err := &NotReadyError{Problems: []Problem{pull("a"), pull("b")}}
 	require.EqualError(t, err, "not ready in time: \n  pod a: the image i cannot be pulled: a long message\n  pod b: the same")
 }
+
+// runsAgain is an unready container that has exited once with the code, some minutes ago.
+func runsAgain(name string, code int32, minutesAgo int) corev1.ContainerStatus {
+	last := crashed(code, "Error", "an old error")
+	last.Terminated.FinishedAt = metav1.NewTime(time.Now().Add(-time.Duration(minutesAgo) * time.Minute))
+	return corev1.ContainerStatus{Name: name, RestartCount: 1, LastTerminationState: last, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
+}
+
+func TestTheProblemOfAPodIsThatOfItsCrashingApp(t *testing.T) {
+	for want, app := range map[string]corev1.ContainerStatus{
+		"pod a-1: it ended with exit code 3":                                        {Name: "app", State: crashed(3, "Error", "")},
+		"pod a-1: it is running but not ready (earlier, it ended with exit code 3)": runsAgain("app", 3, 0),
+	} {
+		problem, _ := podProblem(podOf("a", corev1.PodStatus{
+			InitContainerStatuses: []corev1.ContainerStatus{runsAgain(sidecarName, 1, 5)}, ContainerStatuses: []corev1.ContainerStatus{app},
+		}))
+		require.Equal(t, want, problem.String())
+		require.Equal(t, "app", problem.Container)
+	}
+}
+
+func TestARunningSidecarIsNotJudgedByAnOldExit(t *testing.T) {
+	pod := podOf("a", corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{runsAgain(sidecarName, 1, 5)}})
+	own, ofApp := event("a-1", "Readiness probe failed", 2), event("a-1", "Back-off restarting failed container app", 1)
+	own.InvolvedObject.FieldPath, ofApp.InvolvedObject.FieldPath = "spec.initContainers{daprd}", "spec.containers{app}"
+	set := fake.NewClientset(own, ofApp)
+	c := &Client{Clientset: set}
+
+	problem, _ := c.SidecarProblem(t.Context(), pod)
+	require.Equal(t, "pod a-1: it is running but not ready (earlier, it ended with exit code 1): Readiness probe failed", problem.String())
+	last := set.Actions()[len(set.Actions())-1]
+	require.False(t, last.(k8stesting.GenericAction).GetValue().(*corev1.PodLogOptions).Previous, "the log is that of the current run")
+	_, stuck := c.StartProblem(t.Context(), pod)
+	require.False(t, stuck)
+}
