@@ -234,6 +234,7 @@ func danglingReferences(t *testing.T, c cluster) {
 	// The level depends on the age of the pod.
 	f := c.waitForFinding(t, "pods", "", "the sidecar of the pod default/dangling is not ready: pod dangling: it ended with exit code 1")
 	require.Contains(t, f.Fix, "dapr logs -k -a dangling -n default -p dangling")
+	require.Empty(t, c.doctor(t, "-n", "kube-public").of("resources"), "the mistakes are in another namespace")
 	c.kubectl(t, "delete", "-f", "testdata/dangling.yaml")
 	c.waitHealthy(t)
 }

@@ -93,6 +93,10 @@ func (s *snapshot) sidecarNotReady(ctx context.Context, pod *corev1.Pod) (Findin
 	if s.Now().Sub(pod.CreationTimestamp.Time) < startTime || s.isStarting(pod) {
 		level = Info // it may still be starting
 	}
+	if e, hasExited := s.awaitedExit(pod); hasExited {
+		return newFinding(level, "the sidecar of the pod %s/%s waits for the container %s, which has exited", []any{pod.Namespace, pod.Name, e.Container}).
+			WithEffect(s.effectOf(pod, "its app does not run")).WithFix("%s", readLog(e)), true
+	}
 	return newFinding(level, "the sidecar of the pod %s/%s is not ready: %s", []any{pod.Namespace, pod.Name, inWords(t)}).
 		WithEffect(s.effectOf(pod, "its app cannot use Dapr")).
 		WithFix("fix the error in its log: dapr logs -k -a %s -n %s -p %s", inject.AppID(pod.Annotations), pod.Namespace, pod.Name), true
@@ -187,6 +191,9 @@ func checkClusterResources(ctx context.Context, s *snapshot) ([]Finding, error) 
 		found = append(found, more...)
 	}
 	found = append(found, s.missingConfigurations(configurations)...)
+	for _, c := range configurations {
+		found = append(found, s.lostTraces(c)...)
+	}
 	if len(found) == 0 {
 		found = append(found, okay("%s and %s without errors", quantity.Count(len(components), "Component"), quantity.Count(len(configurations), "Configuration")))
 	}
@@ -196,17 +203,21 @@ func checkClusterResources(ctx context.Context, s *snapshot) ([]Finding, error) 
 // load reads all resources of a kind, and returns findings for those with errors.
 func load[T resource.Resource](ctx context.Context, s *snapshot, plural string) ([]T, []Finding, error) {
 	kind := schema.GroupVersionResource{Group: resource.Group, Version: "v1alpha1", Resource: plural}
-	list, err := s.Client.Dynamic.Resource(kind).Namespace(s.only).List(ctx, metav1.ListOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil, nil, nil // checkDefinitions reports it
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("list %s: %w", plural, err)
+	var items []unstructured.Unstructured
+	for _, namespace := range s.namespaces() {
+		list, err := s.Client.Dynamic.Resource(kind).Namespace(namespace).List(ctx, metav1.ListOptions{})
+		if apierrors.IsNotFound(err) {
+			return nil, nil, nil // checkDefinitions reports it
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("list %s: %w", plural, err)
+		}
+		items = append(items, list.Items...)
 	}
 	var all []T
 	var found []Finding
-	for i := range list.Items {
-		item := &list.Items[i]
+	for i := range items {
+		item := &items[i]
 		unstructured.RemoveNestedField(item.Object, "status")
 		text, err := json.Marshal(item.Object) // JSON is valid YAML
 		if err != nil {

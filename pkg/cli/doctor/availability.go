@@ -97,16 +97,17 @@ func checkApps(_ context.Context, s *snapshot) ([]Finding, error) {
 	return found, nil
 }
 
-// awaitStarts returns a snapshot in which no app starts its first replica, or the last one after startTime. A verdict
-// during a start would either pass a broken deployment, or fail an app that wakes up.
+// awaitStarts returns a snapshot in which no app starts its first replica or has just restarted one, or the last one
+// after startTime. A verdict during a start would either pass a broken deployment, or fail an app that wakes up.
 func (c *Cluster) awaitStarts(ctx context.Context, s *snapshot) (_ *snapshot, err error) {
 	deadline := time.Now().Add(startTime + startPoll)
 	for isFirst := true; time.Now().Before(deadline); isFirst = false {
 		down, _ := s.outages()
-		var apps []string
+		apps := slices.Collect(maps.Keys(s.restarts()))
 		for _, o := range down {
 			awaitsController := isFirst && len(o.pods) == 0
-			if o.starting || awaitsController {
+			isAwaited := o.starting || awaitsController
+			if isAwaited && !slices.Contains(apps, o.app) {
 				apps = append(apps, o.app)
 			}
 		}

@@ -33,13 +33,14 @@ type Cluster struct {
 	Version string
 	// Now returns the current time.
 	Now func() time.Time
-	// Namespace is checked alone if the user may not see the whole cluster. Empty means that of the kubeconfig's
-	// context. Token is the API token for sidecars whose own cannot be read, or "".
+	// Namespace limits the checks of apps to that namespace, unless it has a control plane or does not exist. Empty
+	// means all namespaces or, if the user may not see the whole cluster, that of the kubeconfig's context.
+	// Token is the API token for sidecars whose own cannot be read, or "".
 	Namespace, Token string
 	// Production adds the checks against docs/guide/production.md.
 	Production bool
-	// OnWait, unless it is nil, lets Examine wait about a minute for apps whose first replica is starting. It is called
-	// with their names before the wait.
+	// OnWait, unless it is nil, lets Examine wait about a minute for apps whose first replica is starting, or that
+	// have just restarted one. It is called with their names before the wait.
 	OnWait func(apps string)
 }
 
@@ -59,7 +60,11 @@ type snapshot struct {
 	namespace string
 	// only is the one namespace that the user may see, or "" for all.
 	only string
-	pods []corev1.Pod
+	// apps is the one namespace whose apps are checked, or "" for all. It equals only, unless that is "".
+	apps string
+	// noSuchNamespace means that Cluster.Namespace does not exist.
+	noSuchNamespace bool
+	pods            []corev1.Pod
 	// replicas is the result of replicasByApp.
 	replicas map[string][]*corev1.Pod
 	// workloads request a sidecar. noWorkloads says why some could not be listed.
@@ -151,10 +156,8 @@ func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err err
 	s.scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
 		return c.Client.Scheduler(ctx, s.namespace)
 	}
-	what := "all namespaces"
 	if s.services, err = c.Client.ControlPlane(ctx); forbidden(err) {
 		s.only = tenant.Namespace(c.Client, c.Namespace)
-		what = "the namespace " + s.only
 	} else if err != nil {
 		return nil, err
 	}
@@ -165,22 +168,16 @@ func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err err
 	if found, err := c.Client.FindControlPlane(ctx, cmp.Or(s.only, c.Namespace), "--namespace"); err == nil {
 		s.namespace = found
 	}
+	s.chooseApps(ctx)
 	// Workloads come before pods, so that an app which wakes up meanwhile does not seem to lack its pods.
 	listing, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	s.workloads, s.noWorkloads = trial.Workloads(listing, c.Client, s.only)
-	options := metav1.ListOptions{Limit: 500}
-	for {
-		page, err := c.Client.Clientset.CoreV1().Pods(s.only).List(ctx, options)
-		if err != nil {
-			return nil, tenant.Explain(fmt.Errorf("list the pods of %s: %w", what, err))
-		}
-		s.pods = append(s.pods, page.Items...)
-		if options.Continue = page.Continue; options.Continue == "" {
-			s.replicas = s.replicasByApp()
-			return s, nil
-		}
+	s.workloads, s.noWorkloads = trial.Workloads(listing, c.Client, s.apps)
+	if err := s.readPods(ctx); err != nil {
+		return nil, err
 	}
+	s.replicas = s.replicasByApp()
+	return s, nil
 }
 
 func (s *snapshot) finder() sidecars.Finder {
@@ -213,6 +210,7 @@ func checkCluster(ctx context.Context, s *snapshot) ([]Finding, error) {
 	if len(s.services) == 0 {
 		return found, nil
 	}
+	found = append(found, s.scope()...)
 	err := s.Client.RequirePermissions(ctx, s.rights())
 	if missing, ok := err.(*kubernetes.MissingPermissionsError); ok { //nolint:errorlint // RequirePermissions says that it is one, unwrapped
 		var rights []string

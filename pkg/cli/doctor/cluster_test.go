@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"testing"
@@ -46,6 +47,8 @@ type world struct {
 	forbidden []string
 	// only is the one namespace in which the user has rights, or "" for all.
 	only string
+	// named is the namespace that a user with all rights has given.
+	named string
 	// mutate is what the webhook makes of a new pod.
 	mutate func(*corev1.Pod) error
 	now    time.Time
@@ -251,8 +254,8 @@ func (w *world) snapshot() *snapshot {
 	set.PrependReactor("*", "*", outside)
 	dynamic.PrependReactor("*", "*", outside)
 	c := &Cluster{
-		Client: &kubernetes.Client{Clientset: set, Dynamic: dynamic}, ControlPlane: w.plane, Version: "1.2.3", Now: func() time.Time { return w.now }, Namespace: w.only,
-		Production: w.production,
+		Client: &kubernetes.Client{Clientset: set, Dynamic: dynamic}, ControlPlane: w.plane, Version: "1.2.3", Now: func() time.Time { return w.now },
+		Namespace: cmp.Or(w.only, w.named), Production: w.production,
 	}
 	s, err := c.read(w.t.Context(), "v1.33.0")
 	require.NoError(w.t, err)

@@ -15,7 +15,7 @@ import (
 
 // checkDemand names the apps that are scaled to zero, and warns of those that their work does not wake.
 func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
-	apps, err := scaledtozero.List(ctx, s.Client.Clientset.AppsV1(), s.only, func(namespace, id string) bool {
+	apps, err := scaledtozero.List(ctx, s.Client.Clientset.AppsV1(), s.apps, func(namespace, id string) bool {
 		return slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
 			if pod.Namespace != namespace {
 				return false
@@ -32,7 +32,7 @@ func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
 	case len(apps) == 0:
 		return []Finding{okay("no app is scaled to zero")}, nil
 	}
-	unknown := scaledtozero.AddDemand(ctx, apps, s.only, s.scheduler)
+	unknown := scaledtozero.AddDemand(ctx, apps, s.apps, s.scheduler)
 
 	var found []Finding
 	var resting []string

@@ -41,7 +41,7 @@ func checkClusterEncryption(ctx context.Context, s *snapshot) ([]Finding, error)
 	if len(components) == 0 {
 		return []Finding{okay("no Component has an encryption key to check")}, nil
 	}
-	running, err := s.finder().List(ctx, s.only)
+	running, err := s.finder().List(ctx, s.apps)
 	if err != nil {
 		return nil, err
 	}

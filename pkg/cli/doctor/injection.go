@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -148,9 +149,12 @@ func (s *snapshot) tryInjection(ctx context.Context, namespace string) ([]Findin
 		WithFix("kubectl rollout restart deployment/%s -n %s; where the API server is outside of the cluster's network, let it reach the injector's port 4000", injector, s.namespace)}, nil
 }
 
-// injected returns a namespace that the webhook applies to, preferably "default".
+// injected returns a namespace that the webhook applies to, preferably the one whose apps are checked, or else "default".
 func (s *snapshot) injected(ctx context.Context, selector *metav1.LabelSelector) (string, error) {
-	const usual = corev1.NamespaceDefault
+	usual := cmp.Or(s.apps, corev1.NamespaceDefault)
+	if usual == metav1.NamespaceSystem { // the injector leaves it out
+		usual = corev1.NamespaceDefault
+	}
 	if selector == nil || len(selector.MatchLabels)+len(selector.MatchExpressions) == 0 {
 		if s.namespace == usual { // the webhook's matchConditions exclude the control plane's namespace
 			return corev1.NamespaceNodeLease, nil

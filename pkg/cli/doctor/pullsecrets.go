@@ -106,7 +106,7 @@ func (s *snapshot) pullSecretUsers(ctx context.Context) (map[types.NamespacedNam
 		return nil, err
 	}
 	var accounts []corev1.ServiceAccount
-	if list, err := s.Client.Clientset.CoreV1().ServiceAccounts(s.only).List(ctx, metav1.ListOptions{}); err == nil {
+	if list, err := s.Client.Clientset.CoreV1().ServiceAccounts(s.apps).List(ctx, metav1.ListOptions{}); err == nil {
 		accounts = list.Items
 	} else if !forbidden(err) {
 		return nil, fmt.Errorf("list service accounts: %w", err)

@@ -29,29 +29,6 @@ func checkWorkloads(ctx context.Context, s *snapshot) ([]Finding, error) {
 	return found, err
 }
 
-// crashes finds containers that crash after each start.
-func (s *snapshot) crashes() []Finding {
-	var found []Finding
-	for i := range s.pods {
-		pod := &s.pods[i]
-		if !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
-			continue
-		}
-		for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-			if status.State.Waiting == nil || status.State.Waiting.Reason != "CrashLoopBackOff" {
-				continue
-			}
-			found = append(found, Finding{
-				Level: Error,
-				Found: fmt.Sprintf("the container %s of the pod %s/%s crashes after each start; it has restarted %d times", status.Name, pod.Namespace, pod.Name, status.RestartCount),
-				Why:   s.effectOf(pod, ""),
-				Fix:   fmt.Sprintf("read the reason in its log: kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, status.Name),
-			})
-		}
-	}
-	return found
-}
-
 // wrongPorts compares the port in the annotations of pods whose sidecar is not ready with
 // the ports that the app's containers declare.
 func (s *snapshot) wrongPorts() []Finding {
@@ -62,15 +39,10 @@ func (s *snapshot) wrongPorts() []Finding {
 		if err != nil || !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) || sidecarReady(pod) || s.isStarting(pod) {
 			continue
 		}
-		var declared []string
-		for j := range pod.Spec.Containers {
-			if pod.Spec.Containers[j].Name == inject.ContainerName {
-				continue
-			}
-			for _, p := range pod.Spec.Containers[j].Ports {
-				declared = append(declared, strconv.Itoa(int(p.ContainerPort)))
-			}
+		if _, hasExited := s.awaitedExit(pod); hasExited {
+			continue // The app listens on no port at all.
 		}
+		declared := declaredPorts(slices.DeleteFunc(slices.Clone(pod.Spec.Containers), isSidecar))
 		if len(declared) == 0 || slices.Contains(declared, strconv.FormatInt(port, 10)) {
 			continue
 		}
@@ -83,6 +55,8 @@ func (s *snapshot) wrongPorts() []Finding {
 	}
 	return found
 }
+
+func isSidecar(c corev1.Container) bool { return c.Name == inject.ContainerName }
 
 func sidecarReady(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {
@@ -105,14 +79,14 @@ func (s *snapshot) misplacedAnnotations(ctx context.Context) ([]Finding, error) 
 		}
 	}
 	apps := s.Client.Clientset.AppsV1()
-	deployments, err := apps.Deployments(s.only).List(ctx, metav1.ListOptions{})
+	deployments, err := apps.Deployments(s.apps).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list the Deployments: %w", err)
 	}
 	for i := range deployments.Items {
 		check("Deployment", deployments.Items[i].ObjectMeta, deployments.Items[i].Spec.Template)
 	}
-	sets, err := apps.StatefulSets(s.only).List(ctx, metav1.ListOptions{})
+	sets, err := apps.StatefulSets(s.apps).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return found, fmt.Errorf("list the StatefulSets: %w", err)
 	}

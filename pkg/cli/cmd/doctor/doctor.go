@@ -44,7 +44,7 @@ leaves the machine.
 With --kubernetes, check a cluster: the services of the control plane, versions,
 certificates, CustomResourceDefinitions, whether pods get their sidecars, and the
 secrets and stores that components use. If you may not see the whole cluster,
-check your namespace.
+check your namespace. --namespace leaves out the apps of all other namespaces.
 
 With --sidecars, check that each address has a sidecar, such as one in a container.
 
@@ -84,7 +84,7 @@ Secret if you may, and otherwise uses DAPR_API_TOKEN.`,
 	cmd.Flags().BoolVar(&opts.production, "production", false, "With -k: also check the cluster against the production guide")
 	cmd.Flags().BoolVar(&opts.fix, "fix", false, "Make the fixes that cannot lose data, and check again")
 	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "Report apps that are starting as not checked, instead of waiting for them")
-	cmd.Flags().StringVarP(&opts.namespace, "namespace", "n", "", "With -k: your namespace, if you may not see the whole cluster (default: that of the context)")
+	cmd.Flags().StringVarP(&opts.namespace, "namespace", "n", "", "With -k: check only the apps of this namespace (default: all that you may see)")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml", "table")
 	return cmd
@@ -176,7 +176,7 @@ func (opts *doctorOptions) examineCluster() func(context.Context) []doctor.Findi
 
 func (opts *doctorOptions) announceWait(apps string) {
 	if opts.output == "" {
-		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "Waiting for the first ready replica of %s", apps)
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "Waiting for the start of %s", apps)
 	}
 }
 
