@@ -31,6 +31,7 @@ type App struct {
 	Created time.Time
 
 	apiToken podinfo.Variable
+	exit     podinfo.Exit
 
 	ended, succeeded, running, ending, ready, hasScheduler, joinable bool
 	metricsPort                                                      string
@@ -53,6 +54,9 @@ func (a App) Ended() bool { return a.ended }
 
 // Succeeded reports whether the pod has ended without a failure, like that of a completed Job.
 func (a App) Succeeded() bool { return a.succeeded }
+
+// Exit is that of an app's container which is down or has just restarted, unless the sidecar is down too. Otherwise it is zero.
+func (a App) Exit() podinfo.Exit { return a.exit }
 
 // APIToken says where the sidecar gets its API token. It is zero if the sidecar demands none.
 func (a App) APIToken() podinfo.Variable { return a.apiToken }
@@ -112,11 +116,13 @@ func AppOf(pod *corev1.Pod) (App, bool) {
 	}
 	args := slices.Concat(container.Command, container.Args)
 	_, runs := sidecarID(pod)
+	exit, _ := podinfo.AppExit(pod, time.Now())
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
 		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: podinfo.Ended(pod),
 		running: pod.Status.Phase == corev1.PodRunning, ending: pod.DeletionTimestamp != nil, metricsPort: argument(args, "--metrics-port"),
 		succeeded:    pod.Status.Phase == corev1.PodSucceeded,
+		exit:         exit,
 		apiToken:     podinfo.SidecarVariable(pod, "DAPR_API_TOKEN"),
 		hasScheduler: strings.TrimSpace(argument(args, "--scheduler-host-address")) != "",
 		joinable:     runs && slices.ContainsFunc(container.Env, func(v corev1.EnvVar) bool { return v.Name == joinapi.Variable }),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
@@ -81,6 +82,16 @@ type App struct {
 
 // Loops reports whether a replica of the app is in a crash loop.
 func (a App) Loops() bool { return a.Health.Label == crashLoop }
+
+// exit returns that of the app's container in one of its pods, or zero.
+func (a App) exit() podinfo.Exit {
+	for _, s := range a.Sidecars {
+		if s.Exit.Container != "" {
+			return s.Exit
+		}
+	}
+	return podinfo.Exit{}
+}
 
 // isStarting reports whether the app is still within the time that a start may take. Its health alone does not say
 // that: "dapr run" notices it a moment later, and the next app has no row until its sidecar has registered.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 )
 
@@ -34,6 +35,8 @@ type Item struct {
 	NoSuchApp bool
 	// Callee is the app whose log explains failing calls. It is "" if they reach no app of the namespace.
 	Callee string
+	// exit is that of the container whose log explains the item, or zero.
+	exit podinfo.Exit
 }
 
 // Place is where the details are: a view of the dashboard, and its query as pairs of name and value.
@@ -73,6 +76,7 @@ func OfApps(rows []App) (found []Item, pending bool) {
 			continue
 		}
 		c := Item{Tone: row.Health.Tone, Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label), Text: row.Health.Why, Place: place("app", "id", row.ID)}
+		c.exit = row.exit()
 		if row.Startable {
 			c.Start = row.ID
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
@@ -264,4 +265,18 @@ func TestWhatWasNotCheckedHasNotPassed(t *testing.T) {
 	skipped := []finding.Finding{{Level: finding.Info, NotChecked: "certificates"}}
 	src := source.Source{Examine: func(context.Context) []finding.Finding { return skipped }}
 	assert.Equal(t, &Findings{NotChecked: skipped}, Examine(t.Context(), src, "dapr doctor"))
+}
+
+func TestACrashingPodLeadsToTheLogOfItsApp(t *testing.T) {
+	report := &symptom.Report{Symptoms: []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.AppDown}}}}
+	replicas := shop(new(symptom.Report), report).App
+	replicas.Sidecars[1].PodUnready = true
+	replicas.Sidecars[1].Exit = podinfo.Exit{Namespace: "north", Pod: "shop-2", Container: "app"}
+	items, _ := System{Rows: []App{NewApp(replicas, time.Now())}}.Items()
+	require.Len(t, items, 2)
+	src := cluster
+	src.Flags = []string{"--context", "my cluster"}
+	for _, item := range items {
+		assert.Equal(t, "kubectl logs shop-2 -n north -c app --context 'my cluster'", item.Command(src))
+	}
 }

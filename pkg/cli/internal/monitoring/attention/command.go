@@ -18,6 +18,8 @@ func (i Item) Command(src source.Source) string {
 	switch {
 	case i.NoSuchApp:
 		return commandline.Plain(src, "list")
+	case i.exit.Container != "": // "dapr logs -k" shows only the sidecar's log
+		return commandline.Kubectl(src, i.exit.LogArguments()...)
 	case p.View == "app", p.View == "logs":
 		return command("logs", nil, "--app-id", q["id"])
 	case p.View == "traces": // a cluster keeps no traces

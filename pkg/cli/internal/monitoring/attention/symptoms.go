@@ -52,6 +52,10 @@ func (s System) symptoms() (found []Item) {
 			case one.Kind == symptom.UnreadyWorker && row.Health.Label == starting: // Many healthy apps connect before they listen.
 			case one.Kind == symptom.Actor:
 				found = append(found, s.ofActorCalls(row, one))
+			case one.Kind == symptom.AppDown:
+				item := OfSymptom(row.ID, one)
+				item.exit = row.exit()
+				found = append(found, item)
 			case one.Kind != symptom.Calls:
 				found = append(found, OfSymptom(row.ID, one))
 			case s.row(one.Name).Health.Label != starting:

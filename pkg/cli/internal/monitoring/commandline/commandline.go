@@ -58,7 +58,15 @@ func commandLine(src source.Source, args, flags []string) string {
 	if at < 0 {
 		at = len(args)
 	}
-	words := slices.Concat([]string{"dapr"}, args[:at], flags, args[at:])
+	return join(slices.Concat([]string{"dapr"}, args[:at], flags, args[at:]))
+}
+
+// Kubectl returns a command line of kubectl for a shell, with the flags that choose the cluster.
+func Kubectl(src source.Source, args ...string) string {
+	return join(slices.Concat([]string{"kubectl"}, args, src.Flags))
+}
+
+func join(words []string) string {
 	for i, word := range words {
 		words[i] = quote(word, runtime.GOOS)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -41,6 +42,8 @@ type Replica struct {
 	History apphistory.History
 	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
 	PodUnready bool
+	// Exit is that of the app's container in a pod, while it is down or has just restarted. Otherwise it is zero.
+	Exit podinfo.Exit `json:"-"`
 	// OfRunFile means that "dapr run -f" has started it.
 	OfRunFile bool
 	// OnlyAPI means that nothing but its HTTP API can be reached, so that it has no metrics.
@@ -144,6 +147,9 @@ func (s Source) ofPod(pod kubernetes.App) Replica {
 	if !pod.Running() {
 		r.Down = PodNotRunning
 		r.Finished = pod.Succeeded()
+	}
+	if !pod.Ending() {
+		r.Exit = pod.Exit()
 	}
 	r.PodUnready = pod.Running() && !pod.Ready() && !pod.Ending()
 	r.metrics = func(ctx context.Context) ([]byte, error) {
