@@ -33,6 +33,12 @@ func accepted(tb testing.TB, host string) (conn net.Conn, client *os.File) {
 	return conn, client
 }
 
+func allowed(conn net.Conn) bool { return isOurs(userOf(conn)) }
+
+func allowedByTable(client, server netip.AddrPort) bool { return isOurs(userByTable(client, server)) }
+
+func isOurs(user int, connected bool) bool { return connected && user == os.Getuid() }
+
 func TestKernelAndTableNameTheSameUser(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		conn, program := accepted(t, host)

@@ -4,19 +4,27 @@ package sameuser
 
 import (
 	"net"
+	"os"
 	"runtime"
 	"strings"
 )
 
-type listener struct{ net.Listener }
+type listener struct {
+	net.Listener
+	refused func(user int)
+}
 
 // Listener returns l without the connections of other users, except root. It works on Linux for
 // loopback addresses. Other systems, and WSL 1, do not say who has opened a connection.
-func Listener(l net.Listener) net.Listener {
+func Listener(l net.Listener) net.Listener { return ReportingListener(l, func(int) {}) }
+
+// ReportingListener is like Listener, and calls refused with the user ID of each client that it refuses. The client
+// itself sees only a closed connection. Accept calls refused, which therefore must not block.
+func ReportingListener(l net.Listener, refused func(user int)) net.Listener {
 	if !namesUsers(runtime.GOOS, kernelRelease()) {
 		return l
 	}
-	return listener{l}
+	return listener{l, refused}
 }
 
 // Check returns an error if Listener would refuse every client of l, because the kernel hides its sockets.
@@ -37,9 +45,18 @@ func namesUsers(goos, release string) bool {
 func (l listener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
-		if err != nil || allowed(conn) {
-			return conn, err
+		if err != nil {
+			return nil, err
+		}
+		user, connected := userOf(conn)
+		if connected && trusted(user) {
+			return conn, nil
+		}
+		if connected {
+			l.refused(user)
 		}
 		_ = conn.Close() // nothing was sent
 	}
 }
+
+func trusted(user int) bool { return user == 0 || user == os.Getuid() }

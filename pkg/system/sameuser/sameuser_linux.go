@@ -18,41 +18,42 @@ func kernelRelease() string {
 	return unix.ByteSliceToString(name.Release[:])
 }
 
-// checkVisible looks for the listener's own socket in the ways in which allowed looks for a client's.
+// checkVisible looks for the listener's own socket in the ways in which userOf looks for a client's.
 func checkVisible(l net.Listener) error {
 	server, nobody := address(l.Addr()), netip.AddrPortFrom(netip.IPv6Unspecified(), 0)
 	if server.Addr().Is4() {
 		nobody = netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
 	}
-	if _, found := lookUp(server, nobody); found || allowedByTable(server, nobody) {
+	if _, found := lookUp(server, nobody); found {
+		return nil
+	}
+	if _, found := userByTable(server, nobody); found {
 		return nil
 	}
 	return fmt.Errorf("port %d refuses all clients, because this system does not say which user they belong to: allow access to /proc/net/tcp or to sock_diag", server.Port())
 }
 
-func allowed(conn net.Conn) bool {
+// userOf returns the user of a connection's client, or false if the client has left.
+func userOf(conn net.Conn) (user int, connected bool) {
 	client, server := address(conn.RemoteAddr()), address(conn.LocalAddr())
 	if socket, found := lookUp(client, server); found {
-		connected := socket.Inode != 0 && socket.ID.RemotePort != [2]byte{}
-		return connected && trusted(int(socket.User))
+		return int(socket.User), socket.Inode != 0 && socket.ID.RemotePort != [2]byte{}
 	}
 	if _, found := lookUp(server, client); found {
-		return false // the kernel responds, so the client has left
+		return 0, false // the kernel responds, so the client has left
 	}
-	return allowedByTable(client, server)
+	return userByTable(client, server)
 }
 
-func trusted(user int) bool { return user == 0 || user == os.Getuid() }
-
-// allowedByTable is for kernels that cannot look up one socket. It reads all sockets of the machine, which
+// userByTable is for kernels that cannot look up one socket. It reads all sockets of the machine, which
 // takes seconds on a busy one.
-func allowedByTable(client, server netip.AddrPort) bool {
+func userByTable(client, server netip.AddrPort) (user int, connected bool) {
 	for range 3 { // while other connections come and go, the table can lack one
 		if user, found := owner(client, server); found {
-			return trusted(user)
+			return user, true
 		}
 	}
-	return false // the client has left
+	return 0, false // the client has left
 }
 
 func address(a net.Addr) netip.AddrPort {

@@ -4,7 +4,7 @@ package sameuser
 
 import "net"
 
-func allowed(net.Conn) bool { return true }
+func userOf(net.Conn) (user int, connected bool) { return 0, true }
 
 func kernelRelease() string { return "" }
 

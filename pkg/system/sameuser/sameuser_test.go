@@ -39,8 +39,9 @@ func TestOtherUsersAreRefused(t *testing.T) {
 		l, err := net.Listen("tcp", address)
 		require.NoError(t, err)
 		defer l.Close()
+		refused := make(chan int, 2)
 		go func() {
-			own := sameuser.Listener(l)
+			own := sameuser.ReportingListener(l, func(user int) { refused <- user })
 			for {
 				conn, err := own.Accept()
 				if err != nil {
@@ -58,6 +59,8 @@ func TestOtherUsersAreRefused(t *testing.T) {
 		}
 		require.NoError(t, client(0))
 		require.Error(t, client(65534))
+		require.Len(t, refused, 1)
+		require.Equal(t, 65534, <-refused)
 	}
 }
 
@@ -74,7 +77,7 @@ func TestClientsThatHaveLeftAreRefused(t *testing.T) {
 	here, err := net.Dial("tcp", l.Addr().String())
 	require.NoError(t, err)
 	defer here.Close()
-	conn, err := sameuser.Listener(l).Accept()
+	conn, err := sameuser.ReportingListener(l, func(user int) { t.Errorf("the user %d is blamed", user) }).Accept()
 	require.NoError(t, err)
 	defer conn.Close()
 	require.Equal(t, here.LocalAddr().String(), conn.RemoteAddr().String())

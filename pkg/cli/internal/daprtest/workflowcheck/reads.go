@@ -26,7 +26,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
-	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 
 // reads sees each call of the new code before the check's sidecar gets it. It copies a file that the code reads from the
@@ -39,6 +38,8 @@ type reads struct {
 	realSecrets []string
 	// lastMiss is a new value after each read that could not get the app's data.
 	lastMiss atomic.Pointer[miss]
+	// otherUsers guards the ports through which the new code reads.
+	otherUsers otherUsers
 }
 
 // miss is a read that could not get the app's data.
@@ -166,7 +167,7 @@ func (r *reads) serveHTTP() (port string, stop func(), err error) {
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
 	}}
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(sameuser.Listener(l)) }) // a caller gets the app's data
+	serving.Go(func() { _ = server.Serve(r.otherUsers.refuse(l)) }) // a caller gets the app's data
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port), func() {
 		server.Close()
 		serving.Wait()

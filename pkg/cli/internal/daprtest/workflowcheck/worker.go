@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/lastlines"
 	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 
 // exitWait is how long a command may take to exit after its worker has disconnected, and still count as crashed.
@@ -44,6 +43,7 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 	if err != nil {
 		return nil, err
 	}
+	refused := r.otherUsers.watch()
 	w := &worker{address: l.Addr().String()}
 	p, err := launch(append(env, "DAPR_GRPC_PORT="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port)), &w.output)
 	if err != nil {
@@ -51,7 +51,7 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 	}
 	h, server := newHub(ctx, sidecar, r)
 	var background sync.WaitGroup
-	background.Go(func() { h.lose(server.Serve(sameuser.Listener(l))) }) // a worker gets the app's data
+	background.Go(func() { h.lose(server.Serve(r.otherUsers.refuse(l))) }) // a worker gets the app's data
 	background.Go(func() {
 		select {
 		case <-p.Done:
@@ -74,10 +74,13 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 		return nil, errors.Join(context.Cause(ctx), w.stop())
 	case <-p.Done:
 		err = fmt.Errorf("the command has exited with code %d before it has connected a workflow worker", p.ExitCode())
+	case <-refused:
+		err = errors.New("the command has connected no workflow worker")
 	case <-time.After(timeout):
 		err = fmt.Errorf("the command has connected no workflow worker within %s (--start-timeout): it must take the sidecar's port from DAPR_GRPC_PORT", timeout)
 	}
 	stopErr := w.stop()
+	err = r.otherUsers.explain(err)
 	lines := w.output.Lines()
 	if strings.Contains(strings.Join(lines, "\n"), "already in use") {
 		err = fmt.Errorf("%w. To run beside the app, it must listen on the port in APP_PORT. %s", err, testworld.FrameworkAdvice)
