@@ -28,4 +28,5 @@ spec:
           image: localhost/hello-node:1
           ports: [{containerPort: 3000}]
           readinessProbe: {tcpSocket: {port: 3000}, periodSeconds: 1}
-          env: []
+          env:
+            - {name: APP_PORT, value: "3000"}   # the injector does not set it
