@@ -151,7 +151,7 @@ func (s *shopStory) killed(t *testing.T, c cluster) {
 
 // noRollback lets billing crash only after the new code of orders has taken an order that the old code does not fit.
 func (s *shopStory) noRollback(t *testing.T, c cluster) {
-	s.edit(t, "checkout.py", approval, "    if order.total == 777:\n        yield ctx.wait_for_external_event(\"gift\")\n"+approval)
+	s.edit(t, "checkout.py", approval, "    if order.total == 777:\n        yield ctx.wait_for_external_event(\"gift\", timeout=timedelta(days=1))\n"+approval)
 	undo := s.edit(t, "billing.py", billingStart,
 		"import time\nwhile not dapr.get_state(STORE, 'crash').data:\n    time.sleep(0.5)\nraise KeyError('no paper')\n"+billingStart)
 	screen, wait := s.inBackground(t, s.args()...)

@@ -34,6 +34,7 @@ const (
 var withoutJSON = map[string]string{
 	"init": onlyProgress, "uninstall": onlyProgress, "upgrade": onlyProgress, "migrate": onlyProgress, "dashboard": onlyProgress,
 	"mtls renew-certificate": onlyProgress, "scheduler recover": onlyProgress, "new": onlyProgress, "reset": onlyProgress,
+	"deploy": onlyProgress, "undeploy": onlyProgress,
 	"mtls export": otherOutput, "scheduler export": otherOutput, "state export": otherOutput, "workflow terminate": otherOutput,
 	"search export": otherOutput, "vector export": otherOutput, "binarystore export": otherOutput, "backup": otherOutput, "binarystore get": ownFormat,
 	"run": ownFormat, "test init": ownFormat, "mcp": ownFormat, "annotate": ownFormat, "inject": ownFormat,
