@@ -87,3 +87,14 @@ func (t *together) keepCrashes() {
 		}
 	}
 }
+
+// keepFailedStep is keepCrashes for a run that a step has ended.
+func (t *together) keepFailedStep(apps []RunOptions) {
+	if !t.keepsCrashes || requestOf(t.stopCtx) != nil {
+		return
+	}
+	failed := inactiveapps.App{Broken: true, History: apphistory.History{LastFailure: "a step has failed before its start"}}
+	for i := range apps {
+		_ = inactiveapps.KeepCrash(apps[i].Layout, t.describe(&apps[i], failed)) // the logs may be read-only
+	}
+}

@@ -43,10 +43,9 @@ func (o *RunOptions) Inherit(env []string) {
 	}
 }
 
-// startSteps runs the steps of the apps in order, and then repeats each one when its files change, until stop is called.
+// startSteps runs the steps of the first app in order, and then repeats each one when its files change, until stop is called.
 // After an error, nothing is left to stop.
-func (t *together) startSteps(apps []RunOptions) (stop func(), err error) {
-	first := &apps[0]
+func (t *together) startSteps(first *RunOptions) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(t.stopCtx)
 	var following sync.WaitGroup
 	stop = func() {
@@ -57,10 +56,7 @@ func (t *together) startSteps(apps []RunOptions) (stop func(), err error) {
 		// The watcher starts first, so that it misses no change after the step has read its files.
 		changes := make(chan string)
 		stopWatching := t.watchStep(ctx, step, changes)
-		withdraw := t.announceStep(ctx, apps, step)
-		err := t.runStep(ctx, step, first)
-		withdraw()
-		if err != nil {
+		if err := t.runStep(ctx, step, first); err != nil {
 			stopWatching()
 			stop()
 			return nil, fmt.Errorf("no app was started: %w", err)
@@ -82,18 +78,17 @@ func (t *together) watchStep(ctx context.Context, step Step, changes chan<- stri
 	})
 }
 
-// announceStep tells other commands that the apps are waiting for a step, until withdraw is called.
-func (t *together) announceStep(ctx context.Context, apps []RunOptions, step Step) (withdraw func()) {
-	var all []func()
-	for i := range apps {
-		_, one := t.announceAbsence(ctx, &apps[i], inactiveapps.App{WaitsFor: []string{step.Name}, WaitsSince: time.Now()})
-		all = append(all, one)
+// announceSteps tells other commands that an app waits for its steps, until withdraw is called. It may be called twice.
+func (t *together) announceSteps(o *RunOptions) (withdraw func()) {
+	if len(o.Steps) == 0 {
+		return func() {}
 	}
-	return func() {
-		for _, one := range all {
-			one()
-		}
+	wait := inactiveapps.App{Prepares: true, WaitsSince: time.Now()}
+	for _, step := range o.Steps {
+		wait.WaitsFor = append(wait.WaitsFor, step.Name)
 	}
+	_, withdraw = t.announceAbsence(t.stopCtx, o, wait)
+	return sync.OnceFunc(withdraw)
 }
 
 // repeatStep runs a step after each change, and then restarts the apps. If the step fails, they keep running.

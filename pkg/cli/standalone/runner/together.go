@@ -52,6 +52,9 @@ type together struct {
 	running, notUp atomic.Int64
 	// members has the first start of each app. Once the run is over, latest has the last start of each.
 	members, latest []*member
+	// endPreparation withdraws the note of each app that it waits for its steps. The note lasts until the app has a sidecar
+	// or another note, so that "dapr doctor" never finds a run without apps.
+	endPreparation []func()
 }
 
 // member is one start of one app.
@@ -121,8 +124,13 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	}
 	t.keys = make(chan struct{}, 2)
 	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
-	stopSteps, err := t.startSteps(apps)
+	for i := range apps {
+		t.endPreparation = append(t.endPreparation, t.announceSteps(&apps[i]))
+		defer t.endPreparation[i]()
+	}
+	stopSteps, err := t.startSteps(&apps[0])
 	if err != nil {
+		t.keepFailedStep(apps)
 		return err
 	}
 	defer stopSteps()
@@ -179,6 +187,7 @@ func (t *together) started() []process.Footprint {
 // live runs one app. It calls finish if the app cannot start, or is the last one to exit.
 func (t *together) live(m *member, i int, finish func()) {
 	defer close(m.ended)
+	defer t.endPreparation[i]()
 	if m.again {
 		defer func() { _ = m.ports.close() }() // if it has not started
 	}
@@ -206,6 +215,7 @@ func (t *together) live(m *member, i int, finish func()) {
 	var err error
 	if len(m.options.DependsOn) > 0 {
 		next()
+		t.endPreparation[i]()
 		if err = t.await(m); m.stopCtx.Err() != nil {
 			return
 		}
@@ -234,6 +244,7 @@ func (t *together) live(m *member, i int, finish func()) {
 		fmt.Fprintf(r.logs.Both, "%s, so the app starts again\n", m.cause)
 	}
 	startErr := t.start(m.stopCtx, r, i)
+	t.endPreparation[i]()
 	if startErr == nil {
 		stopCtx, done := m.stopCtx, func() {}
 		if t.stopFiles {

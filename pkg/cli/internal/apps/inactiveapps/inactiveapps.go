@@ -46,6 +46,8 @@ type App struct {
 	Replica int `json:"replica,omitempty"`
 	// WaitsFor names the apps that it depends on, if it has not started yet. Otherwise, it has ended.
 	WaitsFor []string `json:"waitsFor,omitempty"`
+	// Prepares means that WaitsFor names the steps of its run file instead.
+	Prepares bool `json:"prepares,omitempty"`
 	// WaitsSince is when that wait began. The runs of older releases do not set it.
 	WaitsSince time.Time `json:"waitsSince,omitzero"`
 	// Stopped means that it was asked to end.

@@ -189,6 +189,8 @@ func Absent(src source.Source) ([]inactiveapps.App, error) {
 // HealthOfAbsent returns the state of an app of a run file that has no sidecar.
 func HealthOfAbsent(a inactiveapps.App) Health {
 	switch {
+	case a.Prepares:
+		return Health{"", starting, "It waits for the steps of its run file: " + strings.Join(a.WaitsFor, ", ") + "."}
 	case len(a.WaitsFor) > 0:
 		return Health{"warn", waiting, "It depends on " + strings.Join(a.WaitsFor, ", ") + "."}
 	case !a.RunEnded.IsZero():

@@ -91,6 +91,8 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 	switch {
 	case w == nil, w.Events == 0, w.Oldest.IsZero(), isRecent(w.Oldest):
 		return ""
+	case row.Starting && len(row.Sidecars) == 0:
+		return ""
 	case row.Asleep, row.Health.Label == waiting, len(row.Sidecars) > 0 && !row.reports():
 		return ""
 	case row.ID == "" && !src.OnMachine(): // apps that the source does not show can share the broker
