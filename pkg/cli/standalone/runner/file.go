@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -61,14 +62,18 @@ func (f *RunFile) checkNotRunning(report Reporter) error {
 	if err != nil {
 		return err
 	}
+	active, err := f.activeIDs(running)
+	if err != nil {
+		return err
+	}
 	ids := f.appIDs()
-	for _, i := range running {
+	for _, id := range active {
 		switch {
-		case f.Path == apps.StandardInput, i.Extended[instances.KeyRunFile] != f.Path, apps.Abandoned(i):
+		case f.Path == apps.StandardInput:
 		case !f.Partial:
 			return fmt.Errorf("the apps of %s are already running: stop them with \"dapr stop -f %s\"", f.Path, f.Path)
-		case slices.Contains(ids, i.AppID):
-			return fmt.Errorf("the app %s is already running: use \"dapr restart %s\", or \"dapr stop %s\" first", i.AppID, i.AppID, i.AppID)
+		case slices.Contains(ids, id):
+			return fmt.Errorf("the app %s is already running: use \"dapr restart %s\", or \"dapr stop %s\" first", id, id, id)
 		}
 	}
 	for _, app := range f.Apps {
@@ -80,6 +85,23 @@ func (f *RunFile) checkNotRunning(report Reporter) error {
 		}
 	}
 	return nil
+}
+
+// activeIDs returns the file's apps that have a sidecar, or get one after their steps or the delay of a restart.
+func (f *RunFile) activeIDs(running []instances.Instance) (ids []string, err error) {
+	for _, i := range running {
+		if i.Extended[instances.KeyRunFile] == f.Path && !apps.Abandoned(i) {
+			ids = append(ids, i.AppID)
+		}
+	}
+	inactive, err := inactiveapps.List(f.Apps[0].Layout.Instances())
+	for _, a := range inactive {
+		willStart := a.Prepares || a.Restarts
+		if a.RunFile == f.Path && willStart {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids, err
 }
 
 func (f *RunFile) appIDs() []string {
