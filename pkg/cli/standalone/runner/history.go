@@ -90,7 +90,7 @@ func (t *together) keepCrashes() {
 
 // keepFailedStep is keepCrashes for a run that a step has ended.
 func (t *together) keepFailedStep(apps []RunOptions) {
-	if !t.keepsCrashes || requestOf(t.stopCtx) != nil {
+	if !t.keepsCrashes {
 		return
 	}
 	failed := inactiveapps.App{Broken: true, History: apphistory.History{LastFailure: "a step has failed before its start"}}

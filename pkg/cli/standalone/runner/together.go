@@ -129,6 +129,10 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		defer t.endPreparation[i]()
 	}
 	stopSteps, err := t.startSteps(&apps[0])
+	if err != nil && requestOf(t.stopCtx) != nil {
+		t.announceStop()
+		return nil
+	}
 	if err != nil {
 		t.keepFailedStep(apps)
 		return err
