@@ -194,8 +194,8 @@ func HealthOfAbsent(a inactiveapps.App) Health {
 	case len(a.WaitsFor) > 0:
 		return Health{"warn", waiting, "It depends on " + strings.Join(a.WaitsFor, ", ") + "."}
 	case !a.RunEnded.IsZero():
-		why := fmt.Sprintf(`Its "dapr run" ended %s, after the app had failed%s. Run it again, or dismiss this with "dapr stop %s".`,
-			ago(a.RunEnded), after(": ", a.History.LastFailure), a.ID)
+		why := fmt.Sprintf(`Its "dapr run" ended %s, after the app had failed%s. Run it again, or dismiss this with "dapr stop -n %s %s".`,
+			ago(a.RunEnded), after(": ", a.History.LastFailure), a.InNamespace(), a.ID)
 		return Health{"bad", "Crashed", why}
 	case a.Restarts && a.History.Loops(time.Now()):
 		return Health{"bad", crashLoop, a.History.DescribeLoop() + "."}
