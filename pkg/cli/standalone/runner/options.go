@@ -1,8 +1,8 @@
 package runner
 
 import (
-	"context"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"iter"
