@@ -280,7 +280,7 @@ func (c *Compose) sidecarVolumes() []string {
 	for _, key := range slices.Sorted(maps.Keys(c.Project.SecretFiles)) {
 		file, path := c.Project.SecretFiles[key], privateDir+"/"+key
 		warning := fmt.Sprintf("The apps do not get the secrets of %s: add --upload-secrets, or write %s and export again", file.Path, path)
-		isMissed := !file.Optional || layout.Exists(file.Path)
+		isMissed := !file.Optional || file.HasSecrets()
 		if c.hasSecret(path) {
 			volumes = append(volumes, fmt.Sprintf("./%s:%s/%s:ro", path, projectchart.SecretsDir, key))
 		} else if isMissed && !slices.Contains(c.Warnings, warning) {

@@ -35,7 +35,7 @@ func (r *resources) mapComponent(c *resource.Component, dir string) *[]projectch
 		remove(c, "redisHost", "redisUsername", "redisPassword", "enableTLS")
 		return &r.Values.Redis.Components
 	case isRisky && defaults.IsFile(c.Source.File):
-		r.warn("The default component %s is left out, because it keeps its data in local files. If the apps use it, give them one with a server", c.Name())
+		r.leftOut = append(r.leftOut, c.Name())
 		return nil
 	case isRisky:
 		r.refuse("%s: the Component %s %s", c.Source, c.Name(), risk)

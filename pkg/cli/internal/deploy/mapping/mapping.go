@@ -49,6 +49,12 @@ type SecretFile struct {
 	Optional bool
 }
 
+// HasSecrets reports whether the file exists and is more than the empty object of a new project.
+func (f SecretFile) HasSecrets() bool {
+	content, err := textfile.Read(f.Path)
+	return err == nil && strings.Join(strings.Fields(string(content)), "") != "{}"
+}
+
 // validName leaves room for the suffix of a server's pod, whose revision label has at most 63 characters.
 var validName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,41}[a-z0-9])?$`)
 

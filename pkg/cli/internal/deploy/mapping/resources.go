@@ -22,6 +22,8 @@ type resources struct {
 	*Project
 	home string
 	used []*used
+	// leftOut names the defaults of "dapr init" that cannot work in a cluster.
+	leftOut []string
 	// configurations has the name of each Configuration by its JSON form.
 	configurations map[string]string
 }
@@ -79,6 +81,9 @@ func (r *resources) finish() {
 		object["scopes"] = slices.Compact(u.apps)
 		r.checkPortable(u.Head(), object)
 		*to = append(*to, object)
+	}
+	if len(r.leftOut) > 0 {
+		r.warn("These default components keep their data in local files, and are left out: %s. If the apps use one, give them one with a server", strings.Join(r.leftOut, ", "))
 	}
 }
 

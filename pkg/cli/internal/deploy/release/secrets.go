@@ -68,7 +68,7 @@ func (d *Deployment) checkFiles(ctx context.Context) error {
 		case stored[key] != nil, isLocal && d.UploadSecrets:
 		case !file.Optional:
 			return fmt.Errorf("the cluster lacks the secrets of %s, without which the sidecars do not start: %s", file.Path, fix)
-		case isLocal:
+		case file.HasSecrets():
 			d.UI.Warning("The apps do not get the secrets of %s: %s", file.Path, fix)
 		}
 	}
