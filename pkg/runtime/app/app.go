@@ -86,6 +86,8 @@ type Options struct {
 	// PortIsTaken, if set, is called before each connection to a local app. While it reports that another program has
 	// the app's port, the port counts as closed.
 	PortIsTaken func() bool
+	// IsSupervised says that "dapr run" starts the app, so its user needs no advice to do that.
+	IsSupervised bool
 	// MayBeProxied says that a proxy may keep the port open while the app is stopped. Calls then wait in the sidecar until
 	// a server responds on that port.
 	MayBeProxied bool

@@ -59,6 +59,9 @@ func (c *Channel) notSent(cause error) error {
 		if c.PortIsTaken() {
 			return takenPortError{c.address}
 		}
+		if c.options.IsSupervised {
+			return fmt.Errorf(`%w on %s: if it is not just starting, the output of "dapr run" says why`, ErrNotListening, c.address)
+		}
 		return fmt.Errorf("%w on %s: start it, or give the port it listens on with --app-port", ErrNotListening, c.address)
 	}
 	if isUnknownHost(cause) { // Watch finds out whether the host stays away.

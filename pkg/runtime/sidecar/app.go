@@ -33,6 +33,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	options.Work = s.work
 	options.MayBeProxied = o.restartCheck == app.CheckPeriodically
 	options.Dial = o.appDialer()
+	options.IsSupervised = s.lookupEnv.get("DAPR_APP_OWNER_PID") != ""
 	if o.takenPortFile != "" {
 		options.PortIsTaken = func() bool {
 			_, err := os.Stat(o.takenPortFile)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"time"
 
@@ -12,9 +13,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// runWorkflows connects a worker with three workflows. "greet" passes its input to an activity, which fails for
+// runWorkflows connects a worker with four workflows. "greet" passes its input to an activity, which fails for
 // "nobody". "wait" makes its input the custom status, and returns the data of the event "go". "parent" runs "wait" as
-// the child ID-child.
+// the child ID-child. "relay" calls the app "back" in an activity, until that succeeds.
 func runWorkflows() {
 	r := workflow.NewRegistry()
 	check(r.AddActivityN("hello", func(ctx workflow.ActivityContext) (any, error) {
@@ -41,6 +42,16 @@ func runWorkflows() {
 	}))
 	check(r.AddWorkflowN("parent", func(ctx *workflow.WorkflowContext) (any, error) {
 		return nil, ctx.CallChildWorkflow("wait", workflow.WithChildWorkflowInstanceID(ctx.ID()+"-child")).Await(nil)
+	}))
+	check(r.AddActivityN("call", func(workflow.ActivityContext) (any, error) {
+		if code := status(http.MethodPost, "/v1.0/invoke/back/method/call/relayed", ""); code != http.StatusOK {
+			return nil, fmt.Errorf("the call has failed with the status %d", code)
+		}
+		return "relayed", nil
+	}))
+	check(r.AddWorkflowN("relay", func(ctx *workflow.WorkflowContext) (any, error) {
+		retries := &workflow.RetryPolicy{MaxAttempts: 100, InitialRetryInterval: time.Second, BackoffCoefficient: 1}
+		return nil, ctx.CallActivity("call", workflow.WithActivityRetryPolicy(retries)).Await(nil)
 	}))
 	conn, err := grpc.NewClient("127.0.0.1:"+os.Getenv("DAPR_GRPC_PORT"),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))

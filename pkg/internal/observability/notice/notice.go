@@ -54,6 +54,8 @@ type Notice struct {
 	Remedy    string `json:"remedy,omitempty"`
 	// Instance is the ID of a workflow instance, or "".
 	Instance string `json:"instance,omitempty"`
+	// IsAttempt says that the failure is that of one attempt. A workflow that fails with it gets its own notice.
+	IsAttempt bool `json:"isAttempt,omitempty"`
 	// Variant tells apart failures with one Title that are no repeats of each other. The default is the Cause without its numbers.
 	Variant string `json:"variant,omitempty"`
 	// Explains is a text by which the errors that follow from this one can be recognized. The default is the Cause.

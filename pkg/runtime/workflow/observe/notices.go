@@ -40,7 +40,10 @@ func noticeOfInstance(e *protos.ExecutionStartedEvent, predicate string) notice.
 }
 
 func noticeOfActivity(req *protos.ActivityRequest) notice.Notice {
-	return notice.Notice{Kind: notice.Failure, Title: "an attempt of the activity " + req.GetName() + " has failed", Instance: req.GetWorkflowInstance().GetInstanceId()}
+	return notice.Notice{
+		Kind: notice.Failure, Title: "an attempt of the activity " + req.GetName() + " has failed",
+		Instance: req.GetWorkflowInstance().GetInstanceId(), IsAttempt: true,
+	}
 }
 
 func withError(n notice.Notice, failure *protos.TaskFailureDetails, stack string) notice.Notice {

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -42,6 +45,19 @@ func (d *Digest) isNews(app *runner.RunOptions, s symptom.Symptom) bool {
 	default:
 		return true
 	}
+}
+
+// hasAbsentApp reports whether an app of the run is starting, or has just missed a call. That may be why an activity of
+// another app has failed, but the error cannot tell: it has passed through the activity's code and its SDK.
+func (d *Digest) hasAbsentApp(app *runner.RunOptions) bool {
+	d.mu.Lock()
+	hasMissedCall := time.Since(d.unreached) < echoTime
+	d.mu.Unlock()
+	return hasMissedCall || slices.ContainsFunc(running(app), func(i instances.Instance) bool {
+		isOwn := i.Extended[instances.KeyCLIPID] == strconv.Itoa(os.Getpid())
+		history := apphistory.Of(i)
+		return isOwn && i.AppID != app.AppID && history.IsStarting(time.Now())
+	})
 }
 
 // suggestApp asks whether an unknown ID means an app of the run, or returns "".

@@ -39,6 +39,8 @@ type Digest struct {
 	outages  []string
 	// published has the topics whose subscribers have not been looked up.
 	published []publication
+	// unreached is when a call last failed to reach an app that the run has started.
+	unreached time.Time
 }
 
 // Open implements runner.Adviser.
@@ -103,6 +105,9 @@ func (d *Digest) app(id string) *runner.RunOptions {
 func (d *Digest) take(app *runner.RunOptions, n notice.Notice) {
 	switch n.Kind {
 	case notice.Failure, notice.Hint:
+		if n.IsAttempt && d.hasAbsentApp(app) {
+			return
+		}
 		n.Remedy = cmp.Or(n.Remedy, d.suggestApp(n.Name))
 		d.show(ofNotice(app.AppID, n))
 	case notice.Unreached:
@@ -110,6 +115,8 @@ func (d *Digest) take(app *runner.RunOptions, n notice.Notice) {
 		if callee := d.app(n.Name); callee == nil || len(callee.Command) == 0 {
 			n.Kind = notice.Hint
 			d.show(ofNotice(app.AppID, n))
+		} else {
+			d.remember(app, n)
 		}
 	case notice.Lasting:
 		if n.Symptom != nil && d.isNews(app, *n.Symptom) {
@@ -143,6 +150,8 @@ func (d *Digest) remember(app *runner.RunOptions, n notice.Notice) {
 		if outage := "the " + n.Name + " of " + app.AppID; !slices.Contains(d.outages, outage) {
 			d.outages = append(d.outages, outage)
 		}
+	case notice.Unreached:
+		d.unreached = time.Now()
 	case notice.Published:
 		d.published = append(d.published, publication{app: app, topic: n.Name, at: time.Now()})
 	default:

@@ -249,3 +249,15 @@ func TestAnUnreachedAppIsAHintUnlessTheRunHasStartedIt(t *testing.T) {
 		r.Equal([]string{"hint: shop: shop is away", "hint: shop: mail is away"}, s.after(time.Minute))
 	})
 }
+
+func TestAnAttemptMayFailWhileAnAppOfTheRunIsAway(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		attempt := notice.Notice{Kind: notice.Failure, Title: "an attempt has failed", Cause: "status 500", IsAttempt: true}
+		s.notify(notice.Notice{Kind: notice.Unreached, Name: "cart", Title: "cart is away"})
+		s.notify(attempt)
+		s.notify(notice.Notice{Kind: notice.Failure, Title: "the workflow has failed"})
+		r.Equal([]string{"shop: the workflow has failed"}, s.after(time.Minute))
+		s.notify(attempt)
+		r.Equal([]string{"shop: an attempt has failed: status 500"}, s.after(0))
+	})
+}
