@@ -70,8 +70,11 @@ func (o *RunOptions) namespace() string {
 }
 
 // forgetCrashes drops what earlier runs have recorded of the apps.
-func (t *together) forgetCrashes(apps []RunOptions) {
+func forgetCrashes(apps []RunOptions) {
 	for _, o := range apps {
+		if o.noLogs || o.LogRoot != "" { // It does not count as a run of the app.
+			continue
+		}
 		// A note that stays is hidden while its app runs, and expires.
 		_, _ = inactiveapps.ForgetCrashes(o.Layout, func(a inactiveapps.App) bool { return a.ID == o.AppID && a.InNamespace() == o.namespace() })
 	}

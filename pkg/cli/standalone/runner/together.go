@@ -119,9 +119,7 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		stop := t.Adviser.Open(ctx, apps, consoleReporter{t.console, t.Report})
 		defer stop()
 	}
-	if t.keepsCrashes {
-		t.forgetCrashes(apps)
-	}
+	forgetCrashes(apps)
 	t.keys = make(chan struct{}, 2)
 	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
 	for i := range apps {
