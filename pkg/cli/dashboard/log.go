@@ -41,7 +41,7 @@ func (r *request) appsWithLogs(ctx context.Context) ([]string, error) {
 	if !r.Source.OnMachine() {
 		return r.Source.AppIDs(ctx)
 	}
-	return logs.AppsWithLogs(r.Source.Layout)
+	return logs.AppsWithLogs(r.Source.LogLayout())
 }
 
 // loggedApps returns the app that the query names, or else all apps with logs.
@@ -104,7 +104,7 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 		}
 		for _, id := range ids {
 			if followers[id] == nil {
-				followers[id] = &logs.Follower{Layout: r.Source.Layout, AppID: id, Tail: r.logTail(filter)}
+				followers[id] = &logs.Follower{Layout: r.Source.LogLayout(), AppID: id, Tail: r.logTail(filter)}
 			}
 			if err := followers[id].Read(func(l logs.Line) { filter.Add(id, l.Time, l.Text) }); err != nil {
 				return noLogs(err)
@@ -137,7 +137,7 @@ func sendMoment(ctx context.Context, r *request, filter *logsearch.Filter, send 
 	}
 	var missing []error
 	for _, id := range ids {
-		before, after, err := logs.LinesAt(r.Source.Layout, id, filter.Since, logsearch.LinesBefore, logsearch.LinesAfter)
+		before, after, err := logs.LinesAt(r.Source.LogLayout(), id, filter.Since, logsearch.LinesBefore, logsearch.LinesAfter)
 		if err != nil {
 			missing = append(missing, err)
 		}

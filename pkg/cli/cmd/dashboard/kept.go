@@ -20,7 +20,7 @@ import (
 // startKept starts a sidecar without an app for each app that has run and does not run: only a sidecar can read
 // an app's state, events and workflows. stop ends them.
 func (opts *options) startKept(ctx context.Context, src source.Source) (stop func(), err error) {
-	ids, err := logs.AppsWithLogs(src.Layout)
+	ids, err := logs.AppsWithLogs(src.LogLayout())
 	if err != nil {
 		return nil, err
 	}

@@ -59,6 +59,7 @@ func fileRun(ctx context.Context, opts *logsOptions) error {
 	if err != nil {
 		return err
 	}
+	l = l.ForNamespace(opts.namespaceOfFile(file.ProjectDir))
 	if opts.json != nil {
 		return logs.ShowSeveralLines(ctx, l, ids, opts.logs, opts.printJSON)
 	}

@@ -19,8 +19,11 @@ type logsOptions struct {
 	runFile    string
 	kubernetes bool
 	namespace  string
-	pod        string
-	output     string
+	// namespaceIsTyped says that the command line gives the namespace. isExclusive also holds in a project's directory.
+	namespaceIsTyped, isExclusive bool
+
+	pod    string
+	output string
 	// source is "app", "sidecar" or allSources.
 	source string
 	// json is nil unless output is "json".
@@ -47,7 +50,8 @@ The logs of all runs are files in ~/.dapr/logs: APP-ID_app_TIME.log has the outp
 app, APP-ID_daprd_TIME.log that of the sidecar, and APP-ID_run_TIME.log both. A file is
 rotated at 10 MiB: it gets the suffix .1 and replaces the previous rotated file, so the
 last 10 to 20 MiB are kept. Each run removes older logs, so that a directory keeps the
-logs of the last 100 finished runs, and at most 200 MiB of them.
+logs of the last 100 finished runs, and at most 200 MiB of them. In the names of an
+isolated project's logs, a dot and its namespace follow the APP-ID.
 
 With --kubernetes, show the log of the app's sidecar in a cluster. With
 --follow too, show the logs of all sidecars of the app, also after they restart. In
@@ -78,6 +82,8 @@ error), traceID, and the other fields of a structured line.`,
   dapr logs --kubernetes dapr-scheduler-server`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			opts.namespaceIsTyped = cmdutil.Typed(cmd.Flags().Lookup("namespace"))
+			opts.isExclusive = cmdutil.MachineNamespace(cmd).Only
 			if opts.output == "json" {
 				opts.json = &jsonLog{out: f.IOStreams.Out}
 			}
@@ -113,7 +119,7 @@ error), traceID, and the other fields of a structured line.`,
 	cmdutil.CommandLineOnly(flags, "source")
 	flags.IntVar(&opts.logs.Tail, "tail", -1, "Number of lines to show from the end of the log; -1 shows all")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the log of a sidecar in the current Kubernetes cluster")
-	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "With -k: namespace of the app")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app: in a cluster, or that of a project")
 	flags.StringVarP(&opts.pod, "pod-name", "p", "", "With -k: pod of the app (default: the first, or all with --follow)")
 	cmdutil.TypedOutputFlag(cmd, &opts.output, "json")
 	cmdutil.ClusterFlags(cmd, f)
@@ -129,6 +135,7 @@ func logsRun(ctx context.Context, opts *logsOptions) error {
 	if err != nil {
 		return err
 	}
+	l = l.ForNamespace(opts.namespaceOfApp(l))
 	if opts.json != nil {
 		return logs.ShowLines(ctx, l, opts.logs, opts.printJSON)
 	}

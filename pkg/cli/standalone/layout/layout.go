@@ -22,6 +22,8 @@ type Layout struct {
 	Root string
 	// registryParent replaces the parent of a read-only Root for the registry, or is "".
 	registryParent string
+	// project is the namespace of the project whose logs are meant, or "".
+	project string
 }
 
 // FolderName is the name of the runtime directory in the home directory or in the directory of

@@ -38,7 +38,7 @@ func (f *Follower) Read(visit func(Line)) error {
 		}
 	}
 	f.searched = time.Now()
-	path, err := latestLog(f.Layout.Logs(), f.AppID)
+	path, err := latestLog(f.Layout, f.AppID)
 	if err != nil || f.reader != nil && f.reader.path == path {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +29,7 @@ var inFileName = strings.NewReplacer("*", "%2a", ":", "%3a", `"`, "%22", "<", "%
 
 // Options say which logs a run has.
 type Options struct {
+	// Layout, as its ForNamespace returns it, says which project the logs belong to.
 	Layout layout.Layout
 	AppID  string
 	// Folder is the directory of the logs of the app and of the sidecar; empty means that of Layout.
@@ -62,7 +62,7 @@ func Create(o Options, now time.Time) (*Files, error) {
 		if err := os.MkdirAll(want.dir, 0o700); err != nil {
 			return nil, errors.Join(fmt.Errorf("create the directory for logs: %w", layout.AdviseFolder(err)), l.Close())
 		}
-		name := inFileName.Replace(o.AppID) + "_" + want.kind + "_" + now.Format(logTime) + ".log"
+		name := ownerName(o.Layout, o.AppID) + "_" + want.kind + "_" + now.Format(logTime) + ".log"
 		f, err := openLogFile(filepath.Join(want.dir, name), logLimit)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("create a log: %w", err), l.Close())
@@ -94,31 +94,90 @@ func (l *Files) Close() error {
 	return errors.Join(errs...)
 }
 
-// latestLog returns the path of the log with all lines of an app's last run. If there is
-// none, the error names the apps that have logs.
-func latestLog(dir, appID string) (string, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the directory of logs: %w", err)
+// ownerName returns what the names of an app's logs begin with, such as "orders" or, in a project, "orders.shop-3fa91c".
+// No app ID contains a dot.
+func ownerName(l layout.Layout, appID string) string {
+	if l.Project() == "" {
+		return inFileName.Replace(appID)
 	}
-	latest := make(map[string]string) // time of the last run by app id
-	for _, e := range entries {
-		if id, stamp, ok := splitLogName(e.Name()); ok {
-			latest[id] = max(latest[id], stamp)
-		}
-	}
-	name := inFileName.Replace(appID)
-	stamp, ok := latest[name]
-	switch {
-	case len(latest) == 0:
-		return "", fmt.Errorf("app %s has no logs: no app has run yet", appID)
-	case !ok:
-		return "", fmt.Errorf("app %s has no logs; apps with logs: %s", appID, strings.Join(slices.Sorted(maps.Keys(latest)), ", "))
-	}
-	return filepath.Join(dir, name+"_run_"+stamp+".log"), nil
+	return inFileName.Replace(appID) + "." + l.Project()
 }
 
-func splitLogName(name string) (appID, stamp string, ok bool) {
+// lastRun is the newest log with all lines of one app.
+type lastRun struct {
+	// app is the app ID as it appears in the name of a file. project is a namespace, or "".
+	app, project string
+	stamp        string
+}
+
+// lastRuns returns those of all apps in all projects, sorted by app.
+func lastRuns(l layout.Layout) ([]lastRun, error) {
+	entries, err := os.ReadDir(l.Logs())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the directory of logs: %w", err)
+	}
+	stamps := make(map[string]string)
+	for _, e := range entries {
+		if owner, stamp, ok := splitLogName(e.Name()); ok {
+			stamps[owner] = max(stamps[owner], stamp)
+		}
+	}
+	var all []lastRun
+	for owner, stamp := range stamps {
+		app, project, _ := strings.Cut(owner, ".")
+		all = append(all, lastRun{app, project, stamp})
+	}
+	slices.SortFunc(all, func(a, b lastRun) int { return cmp.Or(cmp.Compare(a.app, b.app), cmp.Compare(a.project, b.project)) })
+	return all, nil
+}
+
+// latestLog returns the path of the log with all lines of an app's last run. If there is
+// none, the error names the apps that have logs.
+func latestLog(l layout.Layout, appID string) (string, error) {
+	runs, err := lastRuns(l)
+	if err != nil {
+		return "", err
+	}
+	var apps, namespaces []string
+	for _, run := range runs {
+		isApp, isOwn := run.app == inFileName.Replace(appID), run.project == l.Project()
+		switch {
+		case isApp && isOwn:
+			return filepath.Join(l.Logs(), ownerName(l, appID)+"_run_"+run.stamp+".log"), nil
+		case isApp:
+			namespaces = append(namespaces, cmp.Or(run.project, "default"))
+		case isOwn:
+			apps = append(apps, run.app)
+		}
+	}
+	switch {
+	case len(namespaces) > 0:
+		return "", fmt.Errorf("app %s has no logs in this namespace; give another with --namespace: %s", appID, strings.Join(namespaces, ", "))
+	case len(apps) > 0:
+		return "", fmt.Errorf("app %s has no logs; apps with logs: %s", appID, strings.Join(apps, ", "))
+	}
+	return "", fmt.Errorf("app %s has no logs: no app has run yet", appID)
+}
+
+// LastProject returns the namespace of the isolated project in which an app has last started. It returns "" if that was
+// in no project, or if the app has no logs.
+func LastProject(l layout.Layout, appID string) string {
+	runs, _ := lastRuns(l) // reading the log reports it
+	var last lastRun
+	for _, run := range runs {
+		if run.app == inFileName.Replace(appID) && run.stamp > last.stamp {
+			last = run
+		}
+	}
+	return last.project
+}
+
+// writesTo reports whether a sidecar belongs to the project, if any, whose logs a layout means.
+func writesTo(l layout.Layout, i instances.Instance) bool {
+	return l.ForNamespace(i.Namespace).Project() == l.Project()
+}
+
+func splitLogName(name string) (owner, stamp string, ok bool) {
 	name, isLog := strings.CutSuffix(strings.TrimSuffix(name, olderSuffix), ".log")
 	i := strings.LastIndex(name, "_run_")
 	if !isLog || i < 0 {

@@ -42,7 +42,7 @@ func ShowLines(ctx context.Context, l layout.Layout, o ShowOptions, visit func(a
 type copier func(*logReader) (int64, error)
 
 func show(ctx context.Context, l layout.Layout, o ShowOptions, copyNew copier) error {
-	path, err := latestLog(l.Logs(), o.AppID)
+	path, err := latestLog(l, o.AppID)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func follow(ctx context.Context, l layout.Layout, copyNew copier, r *logReader, 
 		}
 		joined, _ := instances.Find(join.Layout(l).Instances(), appID) // as if none had joined a cluster
 		for _, i := range append(running, joined...) {
-			if i.AppID == appID {
+			if i.AppID == appID && writesTo(l, i) {
 				seen = time.Now()
 			}
 		}

@@ -87,3 +87,39 @@ func TestLogsOfAnAppThatIsStillStarting(t *testing.T) {
 		require.NoError(t, j.Close())
 	})
 }
+
+func TestEachProjectHasItsOwnLogs(t *testing.T) {
+	l := layout.Layout{Root: t.TempDir()}
+	require.NoError(t, os.MkdirAll(l.Projects(), 0o700))
+	for _, namespace := range []string{"one-000001", "two-000002", "new-000003"} {
+		require.NoError(t, os.WriteFile(filepath.Join(l.Projects(), namespace), nil, 0o600))
+	}
+	namespaces := []string{"default", "one-000001", "two-000002"}
+	for i, namespace := range namespaces {
+		files, err := Create(Options{Layout: l.ForNamespace(namespace), AppID: "shop"}, time.Date(2026, 1, 2, 3, 4, i, 0, time.UTC))
+		require.NoError(t, err)
+		_, err = fmt.Fprintln(files.Both, namespace)
+		require.NoError(t, err)
+		require.NoError(t, files.Close())
+	}
+	require.FileExists(t, filepath.Join(l.Logs(), "shop_run_20260102030400.log"))
+
+	for _, namespace := range namespaces {
+		own := l.ForNamespace(namespace)
+		var got bytes.Buffer
+		require.NoError(t, Show(t.Context(), own, &got, ShowOptions{AppID: "shop", Tail: -1}))
+		require.Equal(t, namespace+"\n", got.String())
+		moment, err := At(own, "shop", time.Now().Add(time.Hour), 1, 1, 100)
+		require.NoError(t, err)
+		require.Equal(t, []string{namespace}, moment.Before)
+		ids, err := AppsWithLogs(own)
+		require.NoError(t, err)
+		require.Equal(t, []string{"shop"}, ids)
+	}
+	require.Equal(t, "two-000002", LastProject(l, "shop"))
+	require.ErrorContains(t, Show(t.Context(), l.ForNamespace("new-000003"), &bytes.Buffer{}, ShowOptions{AppID: "shop"}),
+		"give another with --namespace: default, one-000001, two-000002")
+	for _, other := range []string{"", "north", "../projects/one-000001"} {
+		require.Empty(t, l.ForNamespace(other).Project(), other)
+	}
+}

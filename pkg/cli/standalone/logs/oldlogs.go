@@ -20,7 +20,7 @@ const (
 	oldLogBytes = 200 << 20
 )
 
-// logName matches the names of all logs of runs. Its groups are the app id and the time of the run.
+// logName matches the names of all logs of runs. Its groups are the ownerName and the time of the run.
 var logName = regexp.MustCompile(`^(.+)_(?:run|app|daprd)_(\d{14})\.log(?:\.1)?(?:\.times-v1)?$`)
 
 // runLogs are the files of one run in a directory.
@@ -66,12 +66,13 @@ func removeOldLogs(dir string, running []instances.Instance) {
 	}
 }
 
-// isRunning reports whether the logs with this app id and time may be those of a running sidecar. A run
+// isRunning reports whether the logs with this ownerName and time may be those of a running sidecar. A run
 // creates its logs, waits for the local service, and then starts the sidecar.
-func isRunning(running []instances.Instance, appID, stamp string) bool {
+func isRunning(running []instances.Instance, owner, stamp string) bool {
+	appID, _, _ := strings.Cut(owner, ".")
 	return slices.ContainsFunc(running, func(i instances.Instance) bool {
 		// A replica can start long after the first, whose logs it shares.
-		if strings.HasSuffix(i.Extended[instances.KeySidecarLog], appID+"_daprd_"+stamp+".log") {
+		if strings.HasSuffix(i.Extended[instances.KeySidecarLog], owner+"_daprd_"+stamp+".log") {
 			return true
 		}
 		// Started has the time zone of the sidecar, which has the environment of its CLI.

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"net/url"
-	"os"
 	"slices"
 	"time"
 
@@ -34,19 +32,17 @@ func FollowRuns(ctx context.Context, l layout.Layout, w io.Writer, appID string,
 
 // AppsWithLogs returns the ids of the apps that have run, sorted.
 func AppsWithLogs(l layout.Layout) ([]string, error) {
-	entries, err := os.ReadDir(l.Logs())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
+	runs, err := lastRuns(l)
 	var ids []string
-	for _, e := range entries {
-		if name, _, ok := splitLogName(e.Name()); ok {
-			if id, err := url.PathUnescape(name); err == nil {
-				name = id
-			}
-			ids = append(ids, name)
+	for _, run := range runs {
+		if run.project != l.Project() {
+			continue
 		}
+		if id, err := url.PathUnescape(run.app); err == nil {
+			run.app = id
+		}
+		ids = append(ids, run.app)
 	}
 	slices.Sort(ids)
-	return slices.Compact(ids), nil
+	return slices.Compact(ids), err
 }

@@ -60,7 +60,7 @@ func showSeveral(ctx context.Context, l layout.Layout, appIDs []string, o ShowOp
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(running, func(i instances.Instance) bool { return slices.Contains(appIDs, i.AppID) }) {
+		if slices.ContainsFunc(running, func(i instances.Instance) bool { return slices.Contains(appIDs, i.AppID) && writesTo(l, i) }) {
 			seen = time.Now()
 		}
 		over := !o.Follow || time.Since(seen) > linger
@@ -101,7 +101,7 @@ type appLog struct {
 
 // openLatest switches to the app's last run, if that is another one. It reads tail past lines, or all if tail is negative.
 func (a *appLog) openLatest(l layout.Layout, tail int) error {
-	path, _ := latestLog(l.Logs(), a.id) // an app may not have started yet
+	path, _ := latestLog(l, a.id) // an app may not have started yet
 	if path == "" || a.reader != nil && a.reader.path == path {
 		return nil
 	}

@@ -115,7 +115,7 @@ func At(l layout.Layout, appID string, at time.Time, before, after, maxLine int)
 // LinesAt returns the lines that an app and its sidecar have printed around a time: at most before and after of
 // them. It reads the run that was the latest then.
 func LinesAt(l layout.Layout, appID string, at time.Time, before, after int) (earlier, later []Line, err error) {
-	path, offset := findTime(l.Logs(), appID, at)
+	path, offset := findTime(l.Logs(), ownerName(l, appID), at)
 	if path == "" {
 		return nil, nil, fmt.Errorf("app %s has no log of that time", appID)
 	}
@@ -148,12 +148,12 @@ func LinesAt(l layout.Layout, appID string, at time.Time, before, after int) (ea
 }
 
 // findTime returns the last file that has begun before a time, or "". offset is -1 if it has no later line.
-func findTime(dir, appID string, at time.Time) (path string, offset int64) {
+func findTime(dir, owner string, at time.Time) (path string, offset int64) {
 	entries, _ := os.ReadDir(dir) // else there is no log
 	// By name, the older file of a run comes before the newer one.
 	for _, e := range slices.Backward(entries) {
 		name, isTimes := strings.CutSuffix(e.Name(), timesSuffix)
-		if id, _, ok := splitLogName(name); !isTimes || !ok || id != inFileName.Replace(appID) {
+		if id, _, ok := splitLogName(name); !isTimes || !ok || id != owner {
 			continue
 		}
 		marks, _ := os.ReadFile(filepath.Join(dir, e.Name())) // else it was removed

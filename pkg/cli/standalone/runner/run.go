@@ -164,10 +164,7 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 	if o.Isolation.Session != nil {
 		r.services.Program = ""
 	}
-	files := logs.Options{Layout: o.Layout, AppID: o.AppID, Folder: o.LogFolder, NoApp: o.AppLog == ToConsole, NoSidecar: o.SidecarLog == ToConsole}
-	if o.LogRoot != "" {
-		files.Layout.Root = o.LogRoot
-	}
+	files := logs.Options{Layout: o.logLayout(), AppID: o.AppID, Folder: o.LogFolder, NoApp: o.AppLog == ToConsole, NoSidecar: o.SidecarLog == ToConsole}
 	var err error
 	if o.noLogs {
 		r.logs = new(logs.Files)
@@ -186,6 +183,13 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 		return nil, errors.Join(err, r.logs.Close(), p.close())
 	}
 	return r, nil
+}
+
+// logLayout returns the layout for the logs of the app.
+func (o *RunOptions) logLayout() layout.Layout {
+	l := o.Layout.ForNamespace(o.namespace())
+	l.Root = cmp.Or(o.LogRoot, l.Root)
+	return l
 }
 
 func (r *run) close() error {

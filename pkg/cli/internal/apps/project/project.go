@@ -54,7 +54,7 @@ func recordPath(dir string) string { return filepath.Join(dir, layout.FolderName
 
 // ownerPath returns the file that has the directory of the one project that may use a namespace in a runtime directory.
 func ownerPath(l layout.Layout, namespace string) string {
-	return filepath.Join(l.Data(), "projects", namespace)
+	return filepath.Join(l.Projects(), namespace)
 }
 
 // Open returns the project in an absolute directory. On first use, it chooses a namespace that begins with the name, and
@@ -147,6 +147,15 @@ func read(dir string) (p Project, err error) {
 	}
 	p.Dir = dir
 	return p, nil
+}
+
+// NamespaceOf returns the namespace of the project in a directory, or "" if it has none yet. It changes nothing.
+func NamespaceOf(dir string) string {
+	p, err := read(dir)
+	if err != nil {
+		return ""
+	}
+	return p.Namespace
 }
 
 func (p Project) write() error {

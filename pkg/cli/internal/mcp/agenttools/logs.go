@@ -107,7 +107,7 @@ func readLogs(ctx context.Context, c *call, in logsInput) (response, error) {
 func (c *call) readFiles(ctx context.Context, app string, filter *logsearch.Filter, tail int) (err error) {
 	ids := []string{app}
 	if app == "" {
-		if ids, err = logs.AppsWithLogs(c.Layout); err != nil {
+		if ids, err = logs.AppsWithLogs(c.LogLayout()); err != nil {
 			return err
 		}
 	}
@@ -116,12 +116,12 @@ func (c *call) readFiles(ctx context.Context, app string, filter *logsearch.Filt
 			return context.Cause(ctx)
 		}
 		if filter.Since.IsZero() {
-			follower := &logs.Follower{Layout: c.Layout, AppID: id, Tail: tail}
+			follower := &logs.Follower{Layout: c.LogLayout(), AppID: id, Tail: tail}
 			err = errors.Join(err, follower.Read(func(l logs.Line) { filter.Add(id, l.Time, l.Text) }))
 			follower.Close()
 			continue
 		}
-		before, after, missing := logs.LinesAt(c.Layout, id, filter.Since, logsearch.LinesBefore, logsearch.LinesAfter)
+		before, after, missing := logs.LinesAt(c.LogLayout(), id, filter.Since, logsearch.LinesBefore, logsearch.LinesAfter)
 		for _, l := range slices.Concat(before, after) {
 			filter.Add(id, l.Time, l.Text)
 		}

@@ -54,6 +54,9 @@ func (s Source) ByAddress() bool { return s.Addresses != nil }
 // OnMachine reports whether the source is the runtime directory of this machine.
 func (s Source) OnMachine() bool { return !s.InCluster() && !s.ByAddress() }
 
+// LogLayout returns the runtime directory for reading the logs of the namespace.
+func (s Source) LogLayout() layout.Layout { return s.Layout.ForNamespace(s.Namespace) }
+
 // Sidecars returns those of an app, or of all apps if appID is "". It is an error if there are none.
 func (s Source) Sidecars(ctx context.Context, appID string) (actors.Sidecars, error) {
 	found, err := s.finder().Find(ctx, s.Namespace, appID)
