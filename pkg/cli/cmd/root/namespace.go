@@ -50,7 +50,7 @@ func namedApp(cmd *cobra.Command, args []string) string {
 		first = args[0]
 	}
 	switch strings.Fields(cmd.CommandPath())[1] {
-	case "logs", "restart":
+	case "logs", "restart", "stop":
 		if !strings.ContainsAny(first, `./\`) { // Otherwise it is a run file.
 			return first
 		}

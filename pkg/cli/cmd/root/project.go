@@ -39,7 +39,12 @@ func followProject(cmd *cobra.Command, args []string, f *cmdutil.Factory) error 
 		return nil // A script that cleans up after the stopped apps of default must not empty a project.
 	}
 	active, _ := project.ActiveApps(l) // A command that needs the registry reports it.
-	return flag.Value.Set(project.Meant(active, flag.Value.String(), appID))
+	meant := project.Meant(active, flag.Value.String(), appID)
+	if others := project.Shadowed(active, meant, appID); len(others) > 0 {
+		f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Warning, "Using the app %s of the namespace %s. It also runs in a project: choose that with --namespace %s",
+			appID, meant, strings.Join(others, " or "))
+	}
+	return flag.Value.Set(meant)
 }
 
 // isTestEnvironment reports whether a runtime directory is one of "dapr test". Its apps share nothing with others, so

@@ -3,6 +3,7 @@ package project
 import (
 	"cmp"
 	"path/filepath"
+	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
@@ -91,4 +92,18 @@ func Meant(active []App, usual, appID string) string {
 		}
 	}
 	return meant
+}
+
+// Shadowed returns the namespaces of the projects in which an app runs, if it also runs in the chosen one. They are sorted.
+func Shadowed(active []App, chosen, appID string) (namespaces []string) {
+	if !slices.ContainsFunc(active, func(app App) bool { return app.ID == appID && app.Namespace == chosen }) {
+		return nil
+	}
+	for _, app := range active {
+		if app.ID == appID && app.InProject && app.Namespace != chosen {
+			namespaces = append(namespaces, app.Namespace)
+		}
+	}
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
 }
