@@ -52,6 +52,7 @@ func findRuns(l layout.Layout, namespace sidecarapi.Namespace, appID string) (la
 	}
 	found, err := namespace.Choose(running, appID)
 	if errors.Is(err, sidecarapi.ErrAppNotFound) {
+		err = inactiveapps.ExplainMissing(l.Instances(), namespace, appID, err)
 		if joined, _ := instances.Find(join.Layout(l).Instances(), appID); len(joined) > 0 { // else err says enough
 			l = join.Layout(l)
 			found, err = namespace.Choose(joined, appID)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
@@ -91,6 +92,15 @@ func (f Finder) Find(ctx context.Context, namespace, appID string) (Set, error) 
 	if err != nil {
 		return nil, err
 	}
+	found, err := choose(running, namespace, appID)
+	if err != nil {
+		return nil, inactiveapps.ExplainMissing(f.Layout.Instances(), sidecarapi.Namespace{Name: namespace, Only: true}, appID, err)
+	}
+	return f.ofInstances(found), nil
+}
+
+// choose is Find among the sidecars of this machine.
+func choose(running []instances.Instance, namespace, appID string) ([]instances.Instance, error) {
 	if len(running) == 0 {
 		return nil, errors.New(`no app runs on this machine: start one with "dapr run", or use --kubernetes for a cluster`)
 	}
@@ -103,10 +113,10 @@ func (f Finder) Find(ctx context.Context, namespace, appID string) (Set, error) 
 	if len(running) == 0 {
 		return nil, fmt.Errorf("no app on this machine runs in the namespace %s; give another with --namespace: %s", namespace, strings.Join(slices.Compact(namespaces), ", "))
 	}
-	if appID != "" {
-		running, err = sidecarapi.Namespace{Name: namespace}.Choose(running, appID)
+	if appID == "" {
+		return running, nil
 	}
-	return f.ofInstances(running), err
+	return sidecarapi.Namespace{Name: namespace}.Choose(running, appID)
 }
 
 // Connect returns a command's client of the sidecar that a call names, which works until stop is called. On this
@@ -127,6 +137,9 @@ func Connect(ctx context.Context, command *cmdutil.Factory, cluster *kubernetes.
 		var running []instances.Instance
 		if running, err = instances.List(f.Layout.Instances()); err == nil {
 			running, err = call.Namespace.Choose(running, call.AppID)
+		}
+		if errors.Is(err, sidecarapi.ErrAppNotFound) {
+			err = inactiveapps.ExplainMissing(f.Layout.Instances(), call.Namespace, call.AppID, err)
 		}
 		found = f.ofInstances(running)
 	}
