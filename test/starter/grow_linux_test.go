@@ -134,3 +134,20 @@ func (m *machine) checkEmpty(t *testing.T) {
 	m.awaitInvoice(t, "hat-1") // An earlier event would have come before this one.
 	assert.ElementsMatch(t, []string{"charge-hat-1", "invoice-hat-1"}, strings.Fields(m.sh(t, "dapr state list -a billing")))
 }
+
+// TestTheLockFileOfJavaScriptStaysCurrent edits the dependencies by hand, after which the Dockerfile must still build.
+func TestTheLockFileOfJavaScriptStaysCurrent(t *testing.T) {
+	m := newMachine(t, "javascript")
+	m.sh(t, `cd my-shop && mkdir prices && echo '{"name": "prices", "version": "1.0.0"}' >prices/package.json`)
+	run := m.start(t)
+
+	m.sh(t, `sed -i 's|"express": |"prices": "file:prices", &|' my-shop/package.json`)
+	run.WaitLog("orders: A restart was requested")
+	assert.NotContains(t, m.sh(t, "cat my-shop/package-lock.json"), `"resolved": "http`, "a lock file names no registry")
+	m.sh(t, "cd my-shop && npm ci --dry-run --omit=dev --no-audit --no-fund --ignore-scripts")
+
+	// As after "git pull", only the lock file changes.
+	installs := len(run.Lines("Running the step install"))
+	m.sh(t, "echo >>my-shop/package-lock.json")
+	eventually.Within(t, eventually.Limit, func() bool { return len(run.Lines("Running the step install")) > installs }, "another installation")
+}

@@ -56,14 +56,15 @@ func (t *together) startSteps(first *RunOptions) (stop func(), err error) {
 		// The watcher starts first, so that it misses no change after the step has read its files.
 		changes := make(chan string)
 		stopWatching := t.watchStep(ctx, step, changes)
-		if err := t.runStep(ctx, step, first); err != nil {
+		files := &stepFiles{paths: step.Watch}
+		if err := t.settleStep(ctx, step, first, files); err != nil {
 			stopWatching()
 			stop()
 			return nil, fmt.Errorf("no app was started: %w", err)
 		}
 		following.Go(func() {
 			defer stopWatching()
-			t.repeatStep(ctx, step, first, changes)
+			t.repeatStep(ctx, step, first, files, changes)
 		})
 	}
 	return stop, nil
@@ -92,20 +93,33 @@ func (t *together) announceSteps(o *RunOptions) (withdraw func()) {
 }
 
 // repeatStep runs a step after each change, and then restarts the apps. If the step fails, they keep running.
-func (t *together) repeatStep(ctx context.Context, step Step, o *RunOptions, changes <-chan string) {
+func (t *together) repeatStep(ctx context.Context, step Step, o *RunOptions, files *stepFiles, changes <-chan string) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case file := <-changes:
+			if !files.needRun() {
+				continue
+			}
 			t.console.Say(t.Report.Info, "%s has changed", file)
 		}
-		err := t.runStep(ctx, step, o)
+		err := t.settleStep(ctx, step, o, files)
 		if err == nil {
 			err = restartOwnApps(o.Layout)
 		}
 		if err != nil && ctx.Err() == nil {
 			t.console.Say(t.Report.Warning, "The apps were not restarted: %v", err)
+		}
+	}
+}
+
+// settleStep runs a step until it fails, or has handled the changes that were made while it ran.
+func (t *together) settleStep(ctx context.Context, step Step, o *RunOptions, files *stepFiles) error {
+	for {
+		err := files.during(func() error { return t.runStep(ctx, step, o) })
+		if err != nil || !files.isDue {
+			return err
 		}
 	}
 }

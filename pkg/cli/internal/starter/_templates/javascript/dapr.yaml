@@ -7,8 +7,8 @@ common:
   resourcesPaths: [resources]
 steps:                        # run on this machine before the apps
 - name: install
-  command: [npm, install, --no-save, --no-audit, --no-fund, --ignore-scripts]
-  watch: [package.json]
+  command: [npm, install, --omit-lockfile-registry-resolved, --no-audit, --no-fund, --ignore-scripts]
+  watch: [package.json, package-lock.json]
 apps:
 - appID: billing
   appDirPath: .
