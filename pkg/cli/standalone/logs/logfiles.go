@@ -159,6 +159,16 @@ func latestLog(l layout.Layout, appID string) (string, error) {
 	return "", fmt.Errorf("app %s has no logs: no app has run yet", appID)
 }
 
+// Append opens the log with all lines of an app's last run, to add lines that are not from its programs.
+func Append(l layout.Layout, appID string) (*File, error) {
+	path, err := latestLog(l, appID)
+	if err != nil {
+		return nil, err
+	}
+	f := &File{path: path, limit: logLimit, timed: true}
+	return f, f.open()
+}
+
 // LastProject returns the namespace of the isolated project in which an app has last started. It returns "" if that was
 // in no project, or if the app has no logs.
 func LastProject(l layout.Layout, appID string) string {

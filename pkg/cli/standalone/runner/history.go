@@ -92,10 +92,11 @@ func (t *together) keepCrashes() {
 }
 
 // keepFailedStep is keepCrashes for a run that a step has ended.
-func (t *together) keepFailedStep(apps []RunOptions) {
+func (t *together) keepFailedStep(apps []RunOptions, failure error) {
 	if !t.keepsCrashes {
 		return
 	}
+	logFailedStart(apps, failure)
 	failed := inactiveapps.App{Broken: true, History: apphistory.History{LastFailure: "a step has failed before its start"}}
 	for i := range apps {
 		_ = inactiveapps.KeepCrash(apps[i].Layout, t.describe(&apps[i], failed)) // the logs may be read-only

@@ -34,6 +34,9 @@ type Step struct {
 	Watch []string
 }
 
+// prefix marks the lines of the step's output.
+func (s Step) prefix() string { return "== STEP - " + s.Name + " == " }
+
 // Inherit puts the variables of the caller before those of the app and of its steps.
 func (o *RunOptions) Inherit(env []string) {
 	o.Env = slices.Concat(env, o.Env)
@@ -45,7 +48,8 @@ func (o *RunOptions) Inherit(env []string) {
 
 // startSteps runs the steps of the first app in order, and then repeats each one when its files change, until stop is called.
 // After an error, nothing is left to stop.
-func (t *together) startSteps(first *RunOptions) (stop func(), err error) {
+func (t *together) startSteps(apps []RunOptions) (stop func(), err error) {
+	first := &apps[0]
 	ctx, cancel := context.WithCancel(t.stopCtx)
 	var following sync.WaitGroup
 	stop = func() {
@@ -57,14 +61,14 @@ func (t *together) startSteps(first *RunOptions) (stop func(), err error) {
 		changes := make(chan string)
 		stopWatching := t.watchStep(ctx, step, changes)
 		files := &stepFiles{paths: step.Watch}
-		if err := t.settleStep(ctx, step, first, files); err != nil {
+		if err := t.settleStep(ctx, step, first, files, io.Discard); err != nil {
 			stopWatching()
 			stop()
 			return nil, fmt.Errorf("no app was started: %w", err)
 		}
 		following.Go(func() {
 			defer stopWatching()
-			t.repeatStep(ctx, step, first, files, changes)
+			t.repeatStep(ctx, step, apps, files, changes)
 		})
 	}
 	return stop, nil
@@ -93,7 +97,9 @@ func (t *together) announceSteps(o *RunOptions) (withdraw func()) {
 }
 
 // repeatStep runs a step after each change, and then restarts the apps. If the step fails, they keep running.
-func (t *together) repeatStep(ctx context.Context, step Step, o *RunOptions, files *stepFiles, changes <-chan string) {
+func (t *together) repeatStep(ctx context.Context, step Step, apps []RunOptions, files *stepFiles, changes <-chan string) {
+	withdrawFailure := func() {}
+	defer func() { withdrawFailure() }()
 	for {
 		select {
 		case <-ctx.Done():
@@ -104,20 +110,25 @@ func (t *together) repeatStep(ctx context.Context, step Step, o *RunOptions, fil
 			}
 			t.console.Say(t.Report.Info, "%s has changed", file)
 		}
-		err := t.settleStep(ctx, step, o, files)
+		log := openAppLogs(apps)
+		err := t.settleStep(ctx, step, &apps[0], files, log)
 		if err == nil {
-			err = restartOwnApps(o.Layout)
+			err = restartOwnApps(apps[0].Layout)
 		}
+		withdrawPrevious := withdrawFailure
+		withdrawFailure = func() {}
 		if err != nil && ctx.Err() == nil {
-			t.console.Say(t.Report.Warning, "The apps were not restarted: %v", err)
+			withdrawFailure = t.reportFailedStep(ctx, step, &apps[0], log, err)
 		}
+		withdrawPrevious()
+		log.close()
 	}
 }
 
 // settleStep runs a step until it fails, or has handled the changes that were made while it ran.
-func (t *together) settleStep(ctx context.Context, step Step, o *RunOptions, files *stepFiles) error {
+func (t *together) settleStep(ctx context.Context, step Step, o *RunOptions, files *stepFiles, log io.Writer) error {
 	for {
-		err := files.during(func() error { return t.runStep(ctx, step, o) })
+		err := files.during(func() error { return t.runStep(ctx, step, o, log) })
 		if err != nil || !files.isDue {
 			return err
 		}
@@ -136,7 +147,8 @@ func restartOwnApps(l layout.Layout) error {
 }
 
 // runStep runs a step until it exits or ctx ends, and leaves none of its processes. o has the registry and the grace period.
-func (t *together) runStep(ctx context.Context, step Step, o *RunOptions) error {
+// log gets the output, as the terminal does.
+func (t *together) runStep(ctx context.Context, step Step, o *RunOptions, log io.Writer) error {
 	t.console.Say(t.Report.Info, "Running the step %s", step.Name)
 	defer lockSteps(ctx, step.Dir)()
 	if ctx.Err() != nil {
@@ -149,7 +161,7 @@ func (t *together) runStep(ctx context.Context, step Step, o *RunOptions) error 
 	defer supervisor.Close()
 
 	var output run // keeps the last lines
-	out := &logs.Output{Console: t.console, Prefix: "== STEP - " + step.Name + " == ", Style: "90", Screen: t.Out, Log: io.Discard, Merged: io.Discard}
+	out := &logs.Output{Console: t.console, Prefix: step.prefix(), Style: "90", Screen: t.Out, Log: io.Discard, Merged: log}
 	out.OnLine = func(line string) { output.noteLine(&output.lastLines, line) }
 	cmd := lookpath.Command(step.Dir, step.Env, step.Command[0], step.Command[1:]...)
 	p, err := process.Launch(supervisor, process.AppPart, cmd, out, nil)

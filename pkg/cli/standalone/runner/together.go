@@ -126,13 +126,13 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		t.endPreparation = append(t.endPreparation, t.announceSteps(&apps[i]))
 		defer t.endPreparation[i]()
 	}
-	stopSteps, err := t.startSteps(&apps[0])
+	stopSteps, err := t.startSteps(apps)
 	if err != nil && requestOf(t.stopCtx) != nil {
 		t.announceStop()
 		return nil
 	}
 	if err != nil {
-		t.keepFailedStep(apps)
+		t.keepFailedStep(apps, err)
 		return err
 	}
 	defer stopSteps()

@@ -186,6 +186,26 @@ func Absent(src source.Source) ([]inactiveapps.App, error) {
 	return slices.DeleteFunc(all, func(a inactiveapps.App) bool { return a.InNamespace() != src.Namespace }), err
 }
 
+// FailedSteps returns the steps of running run files whose last run has failed. Only this machine has any.
+func FailedSteps(src source.Source) (found []Item) {
+	if !src.OnMachine() {
+		return nil
+	}
+	notes, err := inactiveapps.FailedSteps(src.Layout)
+	if err != nil {
+		return []Item{Unread("the steps of run files", err, place(Diagnostics))}
+	}
+	for _, a := range notes {
+		if a.InNamespace() == src.Namespace {
+			found = append(found, Item{
+				Tone: "warn", Icon: "alert", Title: "The step " + strings.Join(a.WaitsFor, ", ") + " has failed", Place: place("logs", "id", a.ID),
+				Text: "The apps of " + a.RunFile + " were not restarted. The step runs again when you save a file that it watches.",
+			})
+		}
+	}
+	return found
+}
+
 // HealthOfAbsent returns the state of an app of a run file that has no sidecar.
 func HealthOfAbsent(a inactiveapps.App) Health {
 	switch {

@@ -18,6 +18,8 @@ type System struct {
 	// Rows also has the apps that are stopped or asleep.
 	Rows  []App
 	Edges map[traffic.Edge]traffic.Rate
+	// FailedSteps has the result of the function with that name.
+	FailedSteps []Item
 	// Problem is why stopped apps may be missing.
 	Problem error
 }
@@ -40,6 +42,7 @@ func Look(ctx context.Context, src source.Source, monitor *traffic.Monitor) (s S
 			s.Rows = append(s.Rows, Asleep(a, unknown, now))
 		}
 	}
+	s.FailedSteps = FailedSteps(src)
 	announced, problem := Absent(src)
 	s.Rows, s.Problem = WithMissing(s.Rows, announced, nil, s.Edges), problem
 	return s, nil
@@ -55,7 +58,7 @@ var Surveys = [...]struct {
 // not responded yet.
 func (s System) Items() (found []Item, pending bool) {
 	found, pending = OfApps(s.Rows)
-	found = slices.Concat(found, s.symptoms(), failingInMetrics(s.Rows, s.Edges), s.misspelledTopics())
+	found = slices.Concat(found, s.FailedSteps, s.symptoms(), failingInMetrics(s.Rows, s.Edges), s.misspelledTopics())
 	if s.Problem != nil {
 		found = append(found, Unread("the stopped apps", s.Problem, place(Diagnostics)))
 	}
