@@ -315,7 +315,7 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 		return nil, fmt.Errorf("%w: it responds to POST %s with %d", sessiondelivery.ErrNoRoute, route, resp.Status)
 	}
 	if !succeeded(resp) {
-		err := errclass.OfStatus(resp.Status).Mark(fmt.Errorf("the app responds to POST %s with %d", route, resp.Status))
+		err := errclass.MarkStatus(fmt.Errorf("the app responds to POST %s with %d", route, resp.Status), resp.Status)
 		if responded {
 			return nil, withReason(err, resp)
 		}

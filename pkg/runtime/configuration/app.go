@@ -116,7 +116,7 @@ func (b *Block) call(ctx context.Context, path string, body []byte) error {
 	}
 	defer resp.Close()
 	if resp.Failure() != 0 {
-		return errclass.OfStatus(resp.Status).Mark(refusal{path, resp.Failure()})
+		return errclass.MarkStatus(refusal{path, resp.Failure()}, resp.Status)
 	}
 	return resp.Discard()
 }

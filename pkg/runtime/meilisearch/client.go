@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
@@ -57,7 +58,7 @@ func (c *client) Init(ctx context.Context, base metadata.Base) error {
 	}
 	u, err := url.Parse(s.Host)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return errors.New("host must be a URL without a password, such as http://localhost:7700")
+		return secrettext.Advice("host must be a URL without a password, such as http://localhost:7700")
 	}
 	if s.Timeout < 0 {
 		return fmt.Errorf("timeout is %v: it must not be negative", s.Timeout)
@@ -149,6 +150,9 @@ type serverError struct {
 
 	httpStatus int // 0 for a task
 }
+
+// ResponseStatus implements errclass.Response.
+func (e *serverError) ResponseStatus() int { return e.httpStatus }
 
 func (e *serverError) Error() string { return fmt.Sprintf("Meilisearch: %.1000s", e.Message) }
 

@@ -140,7 +140,7 @@ func (p *Policies) ForBreaker(err error) error {
 		return errNotCounted
 	case p.matching == nil || p.matching.Retryable == nil || p.matching.Retryable(err):
 		return err
-	case errors.As(err, new(StatusError)):
+	case errclass.StatusOf(err) != 0:
 		return nil
 	}
 	return errNotCounted

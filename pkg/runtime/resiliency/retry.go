@@ -90,18 +90,23 @@ func (s StatusError) Error() string { return fmt.Sprintf("the response has the s
 // Is reports whether target is the class of failures to which the status belongs.
 func (s StatusError) Is(target error) bool { return target == errclass.OfStatus(int(s)) }
 
+// ResponseStatus returns the status.
+func (s StatusError) ResponseStatus() int { return int(s) }
+
 // matching says which failures are repeated. An empty list allows all.
 type matching struct{ http, grpc ranges }
 
 func (m matching) allows(err error) bool {
-	var response StatusError
+	response := errclass.StatusOf(err)
 	switch {
-	case !errors.As(err, &response):
+	case errors.Is(err, errclass.ErrRetry):
+		return true
+	case response == 0:
 		// The same error can become an HTTP status or a gRPC code.
 		code := status.Code(err)
 		return m.http.contain(apierror.HTTPStatus(code)) || m.grpc.contain(int(code))
 	case response >= 100:
-		return m.http == nil || m.http.contain(int(response))
+		return m.http == nil || m.http.contain(response)
 	}
-	return m.grpc == nil || m.grpc.contain(int(response))
+	return m.grpc == nil || m.grpc.contain(response)
 }

@@ -137,6 +137,9 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return "the API server refused: " + r.Message }
 
+// ResponseStatus returns Status, which a retry policy can match.
+func (r *Refusal) ResponseStatus() int { return r.Status }
+
 // Is reports whether target is the class of failures to which the refusal belongs.
 func (r *Refusal) Is(target error) bool {
 	switch r.Status {

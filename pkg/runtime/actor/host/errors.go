@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -65,6 +66,9 @@ const (
 	reasonFull = "ACTOR_FULL"
 	// reasonAppAway follows the reason of ErrNotRun, which older sidecars know, if the error is marked with errclass.AppAway.
 	reasonAppAway = "ACTOR_APP_AWAY"
+	// reasonResponse says that the app has responded with the status in the metadata statusKey.
+	reasonResponse = "ACTOR_RESPONSE"
+	statusKey      = "status"
 )
 
 // kinds are the errors that keep their meaning between sidecars: the reason is in the details of the status.
@@ -115,6 +119,18 @@ func toPeer(c *Call, err error) error {
 		return status.Error(moved, prefix+ErrMoved.Error())
 	}
 	text := prefix + strings.ToValidUTF8(err.Error(), "\uFFFD") // it may quote the app's response
+	code, details := kindDetails(err)
+	if response := errclass.StatusOf(err); response != 0 {
+		details = append(details, &errdetails.ErrorInfo{Reason: reasonResponse, Domain: "dapr.io", Metadata: map[string]string{statusKey: strconv.Itoa(response)}})
+	}
+	if s, detailsErr := status.New(code, text).WithDetails(details...); detailsErr == nil {
+		return s.Err()
+	}
+	return status.Error(codes.Internal, text)
+}
+
+// kindDetails returns the code and the details that tell another sidecar the kind of an error.
+func kindDetails(err error) (codes.Code, []protoadapt.MessageV1) {
 	for _, k := range kinds {
 		if !errors.Is(err, k.err) {
 			continue
@@ -126,11 +142,9 @@ func toPeer(c *Call, err error) error {
 		if errors.Is(err, errclass.AppAway) {
 			details = append(details, &errdetails.ErrorInfo{Reason: reasonAppAway, Domain: "dapr.io"})
 		}
-		if s, detailsErr := status.New(k.code, text).WithDetails(details...); detailsErr == nil {
-			return s.Err()
-		}
+		return k.code, details
 	}
-	return status.Error(codes.Internal, text)
+	return codes.Internal, nil
 }
 
 // fromPeer maps the status of a failed call to another sidecar to the errors of this package.
@@ -169,6 +183,29 @@ func fromPeer(ctx context.Context, err error) error {
 	}
 	return err
 }
+
+// withResponse makes the error of a failed call to another sidecar an errclass.Response, if the app there has responded.
+func withResponse(err error) error {
+	for _, detail := range status.Convert(err).Details() {
+		if info, _ := detail.(*errdetails.ErrorInfo); info.GetReason() == reasonResponse {
+			response, _ := strconv.Atoi(info.GetMetadata()[statusKey]) // 0 means that it is unknown
+			return responseError{err, response}
+		}
+	}
+	return err
+}
+
+// responseError is the status that another sidecar has sent, with the status of its app's response.
+type responseError struct {
+	error
+	response int
+}
+
+func (e responseError) Unwrap() error       { return e.error }
+func (e responseError) ResponseStatus() int { return e.response }
+
+// GRPCStatus keeps the message, to which package status would add the code.
+func (e responseError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // peerError is the status that another sidecar has sent, marked with the matching error of this package.
 type peerError struct{ marked }

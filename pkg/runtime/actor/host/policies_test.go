@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"regexp"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,5 +69,24 @@ func TestFailureKeepsItsClassBetweenSidecars(t *testing.T) {
 	}
 	for class := range failures {
 		require.Equal(t, class, errclass.Of(near.call(t.Context(), "far", string(class))))
+	}
+}
+
+func TestMatchingSeesTheStatusOfAnActorOnAnyHost(t *testing.T) {
+	o := host.Options{Rules: rules(t, `{policies: {retries: {p: {policy: constant, duration: 1ms, maxRetries: 2, matching: {httpStatusCodes: "429,503"}}}},
+		targets: {actors: {cart: {retry: p}}}}`)}
+	near, far := pair(t, host.Settings{}, o)
+	var status, turns atomic.Int64
+	near.turn = func(context.Context, *host.Call) (*app.Response, error) {
+		turns.Add(1)
+		return nil, resiliency.StatusError(status.Load())
+	}
+	far.turn = near.turn
+	for code, want := range map[int64]int64{429: 3, 503: 3, 500: 1, 400: 1} {
+		status.Store(code)
+		for _, id := range []string{"near", "far"} {
+			require.Error(t, near.call(t.Context(), id, "m"))
+			require.Equal(t, want, turns.Swap(0), "status %d of the actor %s", code, id)
+		}
 	}
 }

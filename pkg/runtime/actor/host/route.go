@@ -231,7 +231,7 @@ func (h *Host) send(ctx context.Context, to placementclient.Host, c *Call) (resp
 	if noResponse := unreachable(err) || ctx.Err() != nil; noResponse && h.o.Unanswered != nil {
 		h.o.Unanswered(to)
 	}
-	return nil, fromPeer(ctx, err)
+	return nil, fromPeer(ctx, withResponse(err))
 }
 
 // watch cancels a call whose sidecar has lost the actor, unless that sidecar confirms that it is still draining the turn.

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
@@ -90,7 +91,7 @@ func (d *driver) Init(ctx context.Context, m bindings.Metadata) error {
 // Invoke implements bindings.OutputBinding.
 func (d *driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
 	if d.invalidURL { // the parser's error would quote a part of the password
-		return nil, errors.New("the metadata url is not a URL: percent-encode characters such as / ? # and spaces in its password")
+		return nil, secrettext.Advice("the metadata url is not a URL: percent-encode characters such as / ? # and spaces in its password")
 	}
 	resp, err := d.HTTPSource.Invoke(ctx, req)
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -110,7 +111,7 @@ func (d *driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bind
 	}
 	if err != nil && resp != nil {
 		status, _ := strconv.Atoi(resp.Metadata["statusCode"])
-		err = errclass.OfStatus(status).Mark(err)
+		err = errclass.MarkStatus(err, status)
 	}
 	return resp, err
 }

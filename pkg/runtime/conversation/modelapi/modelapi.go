@@ -71,6 +71,9 @@ type StatusError struct {
 	retryAfter time.Duration
 }
 
+// ResponseStatus returns Status, which a retry policy can match.
+func (e *StatusError) ResponseStatus() int { return e.Status }
+
 // RetryAfter returns how long the API has asked to wait before the next request, or 0.
 func (e *StatusError) RetryAfter() time.Duration { return e.retryAfter }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -25,7 +26,7 @@ var (
 	// errRouteNotFound means that an HTTP app has responded with 404, which has the same effect as the status DROP.
 	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
 	// errRetry means that the app wants the event again.
-	errRetry = errors.New("the app asks for the event again")
+	errRetry = errclass.ErrRetry
 	// errUnimplemented means that a gRPC app has no handler for the event. The app's next version may have a handler, so
 	// the event is kept.
 	errUnimplemented = errors.New("the app does not implement the callback")

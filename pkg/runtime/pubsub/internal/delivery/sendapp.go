@@ -80,7 +80,7 @@ func (a *appCaller) post(ctx context.Context, path string, header http.Header, c
 		return nil, withResponse(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
 	case resp.Status < 200 || resp.Status > 299:
 		body := readErrorBody(resp)
-		return nil, withResponse(errclass.OfStatus(resp.Status).Mark(fmt.Errorf("POST %s responded with %d", path, resp.Status)), body)
+		return nil, withResponse(errclass.MarkStatus(fmt.Errorf("POST %s responded with %d", path, resp.Status), resp.Status), body)
 	}
 	if resp.Body == nil {
 		return resp.Data, nil
