@@ -26,12 +26,12 @@ type Trace = envelope.Trace
 
 // publishMetadata has the names that the sidecar reads in the metadata of a publish. A similar name causes a warning.
 var publishMetadata = nearmiss.Names{
-	Of: "the metadata of a publish",
-	Exact: []string{
-		contribmetadata.RawPayloadKey, envelope.OverridePrefix + "id", envelope.OverridePrefix + "source", envelope.OverridePrefix + "subject", envelope.OverridePrefix + "type",
-		envelope.OverridePrefix + envelope.TraceParentKey, envelope.OverridePrefix + envelope.TraceStateKey, envelope.OverridePrefix + envelope.BaggageKey,
+	Of:    "the metadata of a publish",
+	Exact: []string{contribmetadata.RawPayloadKey},
+	AnyCase: []string{
+		delayedevent.After, delayedevent.At, delayedevent.Key, delayedevent.Cancel, contribmetadata.TTLInSecondsMetadataKey, "partitionKey",
+		"cloudevent.id", "cloudevent.source", "cloudevent.subject", "cloudevent.type", "cloudevent.traceparent", "cloudevent.tracestate", "cloudevent.baggage",
 	},
-	AnyCase: []string{delayedevent.After, delayedevent.At, delayedevent.Key, delayedevent.Cancel, contribmetadata.TTLInSecondsMetadataKey, "partitionKey"},
 }
 
 // Publish sends an event to a topic, and returns when the broker has the event. For a delayed event, Publish returns

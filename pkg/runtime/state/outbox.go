@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
@@ -235,6 +236,9 @@ var notFields = []string{
 	"id", "source", "type", "subject", "time", "specversion", "datacontenttype", "data", "data_base64",
 }
 
+// anyCaseFields are the fields that metadata such as cloudevent.Type sets. Any other field keeps the case of its name.
+var anyCaseFields = []string{"id", "source", "type", "subject", "traceid", "traceparent", "tracestate"}
+
 // event returns the CloudEvent for the value of an operation.
 func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 	event := map[string]any{"source": b.appID, "time": testhooks.Now(b.hooks).Format(time.RFC3339)}
@@ -242,9 +246,14 @@ func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, turntrace.Without(link.State)
 	}
 	for name, value := range o.Metadata {
-		if field, override := strings.CutPrefix(name, "cloudevent."); override {
+		field, overrides := eventmetadata.OverriddenField(name)
+		lower := strings.ToLower(field)
+		switch {
+		case slices.Contains(anyCaseFields, lower):
+			event[lower] = eventmetadata.Override(o.Metadata, lower)
+		case overrides:
 			event[field] = value
-		} else if !slices.Contains(notFields, name) {
+		case !slices.Contains(notFields, name):
 			event[name] = value
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
@@ -80,7 +81,8 @@ func (s amqpSettings) message(e contrib.BulkMessageEntry) *amqp.Message {
 	}
 	m.ApplicationProperties = make(map[string]any)
 	for name, value := range e.Metadata {
-		forSidecar := name == metadata.TTLInSecondsMetadataKey || name == metadata.RawPayloadKey || strings.HasPrefix(name, "cloudevent.")
+		_, overrides := eventmetadata.OverriddenField(name)
+		forSidecar := name == metadata.TTLInSecondsMetadataKey || name == metadata.RawPayloadKey || overrides
 		if name == "subject" {
 			m.Properties = &amqp.MessageProperties{Subject: &value}
 		} else if !forSidecar {

@@ -16,11 +16,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
-
-// OverridePrefix begins the names of metadata that replace fields of the envelope, such as cloudevent.id.
-const OverridePrefix = "cloudevent."
 
 // Options has the values that the sidecar, and not the publishing app, contributes to a CloudEvent.
 type Options struct {
@@ -38,9 +36,9 @@ type Options struct {
 // in missing fields, and overwrites topic, pubsubname and, if the sidecar enforces a time to live, expiration. The
 // app's numbers are never converted to floats, so they keep their precision.
 func New(e *Event, o Options) ([]byte, error) {
-	parent := cmp.Or(e.Metadata[OverridePrefix+TraceParentKey], e.Trace.Parent, noTrace)
-	state := cmp.Or(e.Metadata[OverridePrefix+TraceStateKey], e.Trace.State)
-	eventBaggage := joinapi.Carry(e.Baggage, cmp.Or(e.Metadata[OverridePrefix+BaggageKey], e.Baggage))
+	parent := cmp.Or(eventmetadata.Override(e.Metadata, TraceParentKey), e.Trace.Parent, noTrace)
+	state := cmp.Or(eventmetadata.Override(e.Metadata, TraceStateKey), e.Trace.State)
+	eventBaggage := joinapi.Carry(e.Baggage, cmp.Or(eventmetadata.Override(e.Metadata, BaggageKey), e.Baggage))
 	expiration := ""
 	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !o.BrokerExpires {
 		expiration = cmp.Or(o.Due, o.Now).UTC().Add(ttl).Format(time.RFC3339)
@@ -62,17 +60,17 @@ func New(e *Event, o Options) ([]byte, error) {
 		{BaggageKey, eventBaggage},
 		{contrib.DataContentTypeField, cmp.Or(e.ContentType, contrib.DefaultCloudEventDataContentType)},
 		{contrib.ExpirationField, expiration},
-		{contrib.IDField, cmp.Or(e.Metadata[OverridePrefix+contrib.IDField], uuid.NewString())},
+		{contrib.IDField, cmp.Or(eventmetadata.Override(e.Metadata, contrib.IDField), uuid.NewString())},
 		{contrib.PubsubField, o.PubSub},
-		{contrib.SourceField, cmp.Or(e.Metadata[OverridePrefix+contrib.SourceField], o.AppID)},
+		{contrib.SourceField, cmp.Or(eventmetadata.Override(e.Metadata, contrib.SourceField), o.AppID)},
 		{contrib.SpecVersionField, contrib.CloudEventsSpecVersion},
-		{contrib.SubjectField, e.Metadata[OverridePrefix+contrib.SubjectField]},
+		{contrib.SubjectField, eventmetadata.Override(e.Metadata, contrib.SubjectField)},
 		{contrib.TimeField, o.Now.Format(time.RFC3339)},
 		{contrib.TopicField, o.Topic},
 		{contrib.TraceIDField, parent},
 		{contrib.TraceParentField, parent},
 		{contrib.TraceStateField, state},
-		{contrib.TypeField, cmp.Or(e.Metadata[OverridePrefix+contrib.TypeField], contrib.DefaultCloudEventType)},
+		{contrib.TypeField, cmp.Or(eventmetadata.Override(e.Metadata, contrib.TypeField), contrib.DefaultCloudEventType)},
 	} {
 		if field.value != "" || field.name == contrib.TraceStateField {
 			object = appendMember(object, field.name, field.value)

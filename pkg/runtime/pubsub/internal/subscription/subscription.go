@@ -108,13 +108,13 @@ func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (
 	return s, nil
 }
 
-// unquoted returns a copy of the metadata without the quotes that the JavaScript SDK puts around each string. It changes
-// only the entries that Dapr lacks, so that drivers get the same values as there.
+// unquoted returns a copy of the metadata without the quotes that the JavaScript SDK puts around each string. RabbitMQ's
+// queueName keeps them, because they are in the name of the existing queue, which has the subscription's backlog.
 func unquoted(metadata map[string]string) map[string]string {
 	metadata = maps.Clone(metadata)
-	for _, key := range []string{OrderedByKey, broadcast.Key, eventrule.MaxConcurrentKey, eventrule.RateKey} {
+	for key, value := range metadata {
 		var text string
-		if strings.HasPrefix(metadata[key], `"`) && json.Unmarshal([]byte(metadata[key]), &text) == nil {
+		if key != "queueName" && strings.HasPrefix(value, `"`) && json.Unmarshal([]byte(value), &text) == nil {
 			metadata[key] = text
 		}
 	}
