@@ -1,6 +1,8 @@
 package credential
 
 import (
+	"errors"
+	"strings"
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
@@ -33,10 +35,20 @@ func (h *Hider) Err(err error) error {
 		return err
 	}
 	text := err.Error()
-	if clean := h.Text(text); clean != text {
+	if clean := h.around(text, err); clean != text {
 		return &hidden{clean, err}
 	}
 	return err
+}
+
+// around returns the text of an error without the secrets, but with all of the error's advice.
+func (h *Hider) around(text string, err error) string {
+	advice, _ := errors.AsType[secrettext.Advice](err)
+	before, after, found := strings.Cut(text, string(advice))
+	if !found {
+		return h.Text(text)
+	}
+	return h.Text(before) + string(advice) + h.Text(after)
 }
 
 type hidden struct {

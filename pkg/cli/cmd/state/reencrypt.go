@@ -158,7 +158,7 @@ func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]k
 		stores = append(stores, store)
 	}
 	if len(stores) == 0 {
-		return nil, fmt.Errorf(`the app %s has no open %s with a primaryEncryptionKey: set the key as a secretKeyRef, or run "dapr doctor"`,
+		return nil, fmt.Errorf(`the app %s has no open %s with a primaryEncryptionKey; set the key as a secretKeyRef, or run "dapr doctor"`,
 			opts.scope.AppID, strings.TrimSpace("state store "+name))
 	}
 	return stores, nil

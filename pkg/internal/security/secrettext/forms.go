@@ -85,7 +85,22 @@ var fieldForms = sync.OnceValue(func() fieldPatterns {
 })
 
 // Mask replaces the credentials in URLs, connection strings and headers, and the values of names such as "password".
-func Mask(text string) string { return maskAll(text, forms()) }
+func Mask(text string) string {
+	for _, example := range examples {
+		if !strings.Contains(text, example) {
+			continue
+		}
+		parts := strings.Split(text, example)
+		for i, part := range parts {
+			parts[i] = Mask(part)
+		}
+		return strings.Join(parts, example)
+	}
+	return maskAll(text, forms())
+}
+
+// examples are the forms of connection strings that our messages show. They have no secret.
+var examples = []string{"://USER:PASSWORD@HOST", "write it as user:password@tcp(host:3306)"}
 
 // MaskOutput is Mask for what apps print. It also replaces private keys, cookies, JWTs, API keys with a well-known
 // prefix, and values in prose.

@@ -18,6 +18,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
@@ -48,7 +49,7 @@ type server struct {
 func newServer(address *url.URL, certificates contrib.TLSProperties) (*server, error) {
 	uri, err := amqp.ParseURI(address.String())
 	if err != nil { // its text can quote a part of the password
-		return nil, errors.New("the address of the server must have the form amqp://USER:PASSWORD@HOST:PORT/VHOST or begin with amqps://, " +
+		return nil, secrettext.Advice("the address of the server must have the form amqp://USER:PASSWORD@HOST:PORT/VHOST or begin with amqps://, " +
 			"with numbers for the port, heartbeat, connection_timeout and channel_max")
 	}
 	s := &server{url: address, timeout: time.Duration(uri.ConnectionTimeout) * time.Millisecond}

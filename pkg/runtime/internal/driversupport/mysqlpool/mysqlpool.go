@@ -17,6 +17,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 // customTLS matches the parameter with which Dapr's users refer to pemPath. The client library has one such name for
@@ -32,7 +33,8 @@ func Parse(log logger.Logger, setting, source, pemPath string) (*mysql.Config, e
 	}
 	config, err := mysql.ParseDSN(source)
 	if err != nil || source == "" {
-		return nil, fmt.Errorf("%s is not valid: write it as user:password@tcp(host:3306)/database?name=value, with tls=custom only if pemPath is set", setting)
+		return nil, fmt.Errorf("%s is not valid: %w", setting,
+			secrettext.Advice("write it as user:password@tcp(host:3306)/database?name=value, with tls=custom only if pemPath is set"))
 	}
 	config.Logger = debugLog{log}
 	if pemPath == "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
@@ -31,7 +32,7 @@ func Connect(ctx context.Context, natsURL string, disconnected func(), options .
 		nats.DisconnectErrHandler(func(*nats.Conn, error) { disconnected() }),
 	}, options...)...)
 	if _, malformed := errors.AsType[*url.Error](err); malformed { // its text has the password
-		return nil, errors.New("natsURL is not valid: write nats://host:4222, and percent-encode special characters in a password, such as %20 for a space")
+		return nil, secrettext.Advice("natsURL is not valid: write nats://host:4222, and percent-encode special characters in a password, such as %20 for a space")
 	}
 	return conn, err
 }

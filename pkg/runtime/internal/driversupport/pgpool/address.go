@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 // inQuotes matches a value in the quotes of a connection string.
@@ -29,7 +31,7 @@ func connectionURL(log logger.Logger, s Settings) (address *url.URL, hostAddr st
 	u, values := &url.URL{Scheme: "postgres"}, url.Values{}
 	if isURL {
 		if u, err = url.Parse(text); err != nil || endsInPassword(u) {
-			return nil, "", errors.New("connectionString is not a valid URL: percent-encode the special characters of the password, or use the setting password")
+			return nil, "", secrettext.Advice("connectionString is not a valid URL: percent-encode the special characters of the password, or use the setting password")
 		}
 		values = u.Query()
 	} else {

@@ -1,10 +1,10 @@
 package broker
 
 import (
-	"errors"
-	"fmt"
 	"net/url"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 const encodingAdvice = "percent-encode special characters in the password, such as %2F for / and %23 for #"
@@ -14,7 +14,7 @@ const encodingAdvice = "percent-encode special characters in the password, such 
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(strings.ReplaceAll(strings.TrimSpace(text), " ", "%20"))
 	if err != nil {
-		return nil, fmt.Errorf("it is not a URL: %s", encodingAdvice) // url.Parse's error would reveal the password
+		return nil, secrettext.Advice("it is not a URL: " + encodingAdvice) // url.Parse's error would reveal the password
 	}
 	return u, nil
 }
@@ -24,7 +24,7 @@ func ParseURL(text string) (*url.URL, error) {
 // password.
 func ConnectError(u *url.URL, err error) error {
 	if strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-		return &hiddenError{errors.New("the connection has failed, and the URL has an @ after its host: " + encodingAdvice), err}
+		return &hiddenError{secrettext.Advice("the connection has failed, and the URL has an @ after its host: " + encodingAdvice), err}
 	}
 	return err
 }
@@ -35,4 +35,4 @@ type hiddenError struct {
 	cause error
 }
 
-func (h *hiddenError) Unwrap() error { return h.cause }
+func (h *hiddenError) Unwrap() []error { return []error{h.error, h.cause} }

@@ -70,7 +70,7 @@ func (e *reencryption) check() error {
 	var why string
 	switch {
 	case s.Cipher == nil:
-		why = "it has no primaryEncryptionKey: set one as a secretKeyRef"
+		why = "it has no primaryEncryptionKey; set one as a secretKeyRef"
 	case e.KeyID != s.Sealer.Keys[0].ID.String() || e.Actors != s.ActorsSetting():
 		why = "its primary key or encryptActorState differs from that of the request: run the command again"
 	case !s.CanList():
