@@ -3,11 +3,11 @@ package components
 import (
 	"log/slog"
 
-	"github.com/dapr/components-contrib/bindings/localstorage"
 	kitlogger "github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding/localstorage"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/redis"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/smtp"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/webservice"
@@ -19,7 +19,7 @@ func init() {
 	r.Register("bindings.cron", LibraryBinding(binding.NewCron))
 	r.Register("bindings.http", LibraryBinding(webservice.New))
 	r.Register("bindings.kubernetes", LibraryBinding(kubernetes.New))
-	r.Register("bindings.localstorage", LibraryBinding(localstorage.NewLocalStorage))
+	r.Register("bindings.localstorage", LibraryBinding(localstorage.New))
 	r.Register("bindings.redis", LibraryBinding(redis.New))
 	r.Register("bindings.smtp", LibraryBinding(smtp.New))
 	r.ObeyContext("bindings.http", "bindings.redis")

@@ -21,6 +21,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dapr/components-contrib/bindings"
@@ -29,6 +30,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
@@ -49,10 +51,15 @@ type settings struct {
 }
 
 // Binding implements bindings.OutputBinding.
-type Binding struct{ settings settings }
+type Binding struct {
+	settings settings
+	log      logger.Logger
+	// noLogin warns once that the server offers no authentication.
+	noLogin sync.Once
+}
 
 // New returns a binding that is not open yet.
-func New(logger.Logger) bindings.OutputBinding { return new(Binding) }
+func New(log logger.Logger) bindings.OutputBinding { return &Binding{log: log} }
 
 // Init reads the component's metadata. It does not connect to the server.
 func (b *Binding) Init(_ context.Context, meta bindings.Metadata) error {
@@ -63,7 +70,7 @@ func (b *Binding) Init(_ context.Context, meta bindings.Metadata) error {
 	case s.Host == "" || s.Port == 0:
 		return errors.New("metadata host and port are required: the address of the mail server")
 	case (s.User == "") != (s.Password == ""):
-		return errors.New("metadata user and password must both be set, or none of them")
+		return secrettext.Advice("metadata user and password must both be set, or none of them")
 	}
 	return nil
 }
@@ -87,7 +94,7 @@ func (b *Binding) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bin
 	if err != nil {
 		return nil, errclass.Mistake.Mark(err)
 	}
-	return nil, s.send(ctx, from, recipients, message)
+	return nil, b.send(ctx, from, recipients, message)
 }
 
 // compose returns the e-mail with the addresses of its sender and recipients.
@@ -146,7 +153,8 @@ func (s *settings) compose(data []byte) (from string, recipients []string, messa
 	return from, recipients, out.Bytes(), nil
 }
 
-func (s *settings) send(ctx context.Context, from string, recipients []string, message []byte) error {
+func (b *Binding) send(ctx context.Context, from string, recipients []string, message []byte) error {
+	s := &b.settings
 	conn, err := deadpeer.Dial(ctx, "tcp", net.JoinHostPort(strings.Trim(s.Host, "[]"), strconv.Itoa(s.Port)))
 	if err != nil {
 		return err
@@ -170,10 +178,8 @@ func (s *settings) send(ctx context.Context, from string, recipients []string, m
 			return err
 		}
 	}
-	if s.User != "" {
-		if err := client.Auth(s.auth(client)); err != nil {
-			return err
-		}
+	if err := b.authenticate(client); err != nil {
+		return err
 	}
 	if err := client.Mail(from); err != nil {
 		return err
@@ -211,6 +217,22 @@ func clientName(local net.Addr) string {
 		return "[IPv6:" + ip.WithZone("").String() + "]"
 	}
 	return "[" + address.Addr().String() + "]"
+}
+
+// authenticate logs in, unless the component has no user or the server offers no authentication, as mail catchers do.
+func (b *Binding) authenticate(client *smtp.Client) error {
+	if b.settings.User == "" {
+		return nil
+	}
+	if offered, _ := client.Extension("AUTH"); offered {
+		return client.Auth(b.settings.auth(client))
+	}
+	if b.log != nil {
+		b.noLogin.Do(func() {
+			b.log.Warn("the mail server offers no authentication, so the settings user and password are not used")
+		})
+	}
+	return nil
 }
 
 // auth returns the authentication that the server offers. Some offer only LOGIN.

@@ -205,3 +205,27 @@ func TestLongSubjects(t *testing.T) {
 		ids[id] = true
 	}
 }
+
+func TestAServerWithoutAuthenticationGetsNoLogin(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	mails := make(chan received, 1)
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			serve(withoutAuth{conn}, nil, mails)
+		}
+	}()
+	_, port, err := net.SplitHostPort(l.Addr().String())
+	require.NoError(t, err)
+	_, err = open(t, port).Invoke(t.Context(), &bindings.InvokeRequest{Metadata: map[string]string{"emailFrom": "a@example.com", "emailTo": "b@example.com", "subject": "s"}})
+	require.NoError(t, err)
+	require.NotContains(t, strings.Join((<-mails).commands, " "), "AUTH")
+}
+
+// withoutAuth is the connection of a server that does not offer authentication.
+type withoutAuth struct{ net.Conn }
+
+func (c withoutAuth) Write(p []byte) (int, error) {
+	return c.Conn.Write([]byte(strings.Replace(string(p), "AUTH LOGIN", "8BITMIME", 1)))
+}
