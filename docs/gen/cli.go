@@ -43,6 +43,7 @@ The exit code is 0 for success, 1 for a failed command, 130 after an interruptio
 |---|---|
 | ` + "`--app-id`, `-a`" + ` | names the app. In ` + "`dapr dashboard`, `-a`" + ` is the address |
 | ` + "`30s`, `1d12h`, `1w`" + ` | a duration, in every flag or argument that takes a time. A day has 24 hours. A flag that counts seconds takes only whole seconds |
+| ` + "`a,b`" + ` | a list. In a flag or its variable, line breaks separate items as commas do |
 | ` + "`--limit 0`" + ` | lists all; for actors and traces, up to the number in the flag's help |
 | ` + "`list`" + ` | the subcommand that lists. An empty list has the exit code 0, and is ` + "`[]`" + ` in JSON |
 | ` + "`-o json`" + ` | chooses the format, also [of errors](json-output.md). Where ` + "`-o`" + ` is a file, a directory or a workflow's output, the command warns |

@@ -123,8 +123,8 @@ func seccomp(s string) (corev1.SeccompProfileType, error) {
 
 func list(s string) ([]string, error) {
 	var out []string
-	for part := range strings.SplitSeq(s, ",") {
-		if part = strings.TrimSpace(part); part != "" && !slices.Contains(out, part) {
+	for _, part := range spelling.List(s) {
+		if !slices.Contains(out, part) {
 			out = append(out, part)
 		}
 	}

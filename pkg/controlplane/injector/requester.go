@@ -9,6 +9,7 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 )
 
 // accounts are the service accounts of the usual controllers that create pods, as
@@ -47,8 +48,8 @@ func newRequesters(env service.LookupEnv) (requesters, error) {
 		add(account)
 	}
 	for _, variable := range []string{"ALLOWED_SERVICE_ACCOUNTS", "ALLOWED_SERVICE_ACCOUNTS_PREFIX_NAMES"} {
-		for account := range strings.SplitSeq(env.Get(variable), ",") {
-			if account = strings.TrimSpace(account); account != "" && !add(account) {
+		for _, account := range spelling.List(env.Get(variable)) {
+			if !add(account) {
 				return r, badVariable(variable, account, "use NAMESPACE:NAME,NAMESPACE:NAME; * matches any characters")
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -131,10 +132,7 @@ func (o *options) validate() error {
 
 func parsePeers(text string) ([]raft.Server, error) {
 	var peers []raft.Server
-	for entry := range strings.SplitSeq(text, ",") {
-		if entry = strings.TrimSpace(entry); entry == "" {
-			continue
-		}
+	for _, entry := range spelling.List(text) {
 		id, address, ok := strings.Cut(entry, "=")
 		if !ok || id == "" {
 			return nil, fmt.Errorf("%q is not of the form NAME=HOST:PORT", entry)

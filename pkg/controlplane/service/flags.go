@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -96,7 +97,8 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 		fs.Lookup(name).Usage = "no effect: the feature is not available yet"
 	}
 
-	switch err := spelling.ParseFlags(fs, o.Args); {
+	ignored, err := spelling.ParseFlags(fs, o.Args)
+	switch {
 	case errors.Is(err, pflag.ErrHelp):
 		about := o.About
 		if about == "" {
@@ -105,8 +107,6 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 		return nil, nil, &responseError{fmt.Sprintf("%s\n\nUsage:\n  %s [flags]\n\nFlags:\n%s", about, o.Name, fs.FlagUsages())}
 	case err != nil:
 		return nil, nil, usage(fs, err)
-	case fs.NArg() > 0:
-		return nil, nil, Usagef("unexpected argument %q: %s takes flags only; run %[2]s --help for them", fs.Arg(0), o.Name)
 	case *printVersion:
 		return nil, nil, &responseError{version.Version() + "\n"}
 	case *buildInfo:
@@ -114,13 +114,12 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 	}
 
 	c.metricsPort, c.metricsPortGiven, c.healthzPort = *metricsPort, fs.Changed("metrics-port"), *healthzPort
-	c.warnings = c.logs.Warnings()
+	c.warnings = slices.Concat(ignored, c.logs.Warnings())
 	for _, name := range o.NotAvailable {
 		if f := fs.Lookup(name); f.Changed && f.Value.String() != f.DefValue {
 			c.warnings = append(c.warnings, fmt.Sprintf("flag --%s has no effect: the feature is not available yet", name))
 		}
 	}
-	var err error
 	if c.level, err = telemetry.ParseLevel(*logLevel); err != nil {
 		return nil, nil, Usagef("--log-level: %v", err)
 	}

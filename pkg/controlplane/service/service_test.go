@@ -40,7 +40,6 @@ func TestCommandLines(t *testing.T) {
 		{"strange flag", []string{"--zzzzzzzzzzzz"}, "", "toy: unknown flag --zzzzzzzzzzzz; run toy --help for the flags\n", 2},
 		{"bad port", []string{"--healthz-port", "70000"}, "", "toy: --healthz-port \"70000\": must be a port number from 0 to 65535\n", 2},
 		{"one dash", []string{"-port=x"}, "", "toy: --port \"x\": must be a port number from 0 to 65535\n", 2},
-		{"argument", []string{"fast"}, "", "toy: unexpected argument \"fast\": toy takes flags only; run toy --help for them\n", 2},
 		{"log level", []string{"--log-level", "loud"}, "", "toy: --log-level: log level \"loud\" is not one of debug, info, warn, error, fatal\n", 2},
 		{"flag that the body refuses", []string{"--healthz-port=0", "--metrics-port=0", "--mode=wild"}, "", "toy: --mode \"wild\" is not known\n", 2},
 		{"failure", []string{"--healthz-port=0", "--metrics-port=0", "--mode=broken"}, `level=fatal msg="it broke"`, "", 1},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/crosssite"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 )
 
 // tokenHeader is the header of the API token, in canonical form.
@@ -30,15 +31,7 @@ func (a *api) requireToken(token string, next step) step {
 // origins are the web pages that may call the API; "*" means all.
 type origins []string
 
-func parseOrigins(list string) origins {
-	var o origins
-	for origin := range strings.SplitSeq(list, ",") {
-		if origin = strings.TrimSpace(origin); origin != "" {
-			o = append(o, origin)
-		}
-	}
-	return o
-}
+func parseOrigins(list string) origins { return spelling.List(list) }
 
 func (o origins) all() bool { return slices.Contains(o, "*") }
 

@@ -318,15 +318,14 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 
 	services := o.addServiceFlags(f)
 
-	if err := spelling.ParseFlags(f, args); err != nil {
+	ignored, err := spelling.ParseFlags(f, args)
+	if err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return nil, &helpRequest{usage: f.FlagUsages()}
 		}
 		return nil, usageError(f, err)
 	}
-	if rest := f.Args(); len(rest) > 0 {
-		return nil, &UsageError{fmt.Sprintf("unexpected argument %q: daprd takes flags only, such as --app-id %s", rest[0], rest[0])}
-	}
+	o.Warnings = append(o.Warnings, ignored...)
 	given := f.Changed
 
 	o.AppPort, o.HTTPPort, o.GRPCPort = int(appPort), int(httpPort), int(grpcPort)
@@ -347,7 +346,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	o.AppHealthInterval = time.Duration(cmp.Or(healthInterval, defaults.AppHealthIntervalSeconds)) * time.Second
 	o.AppHealthThreshold = cmp.Or(o.AppHealthThreshold, defaults.AppHealthThreshold)
 	o.AppHealthTimeout = time.Duration(cmp.Or(healthTimeoutMilli, defaults.AppHealthTimeoutMillis)) * time.Millisecond
-	for _, host := range splitList(listenAddresses) {
+	for _, host := range spelling.List(listenAddresses) {
 		o.ListenAddresses = append(o.ListenAddresses, strings.Trim(host, "[]"))
 	}
 	if given("enable-api-logging") {
@@ -378,7 +377,6 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	if err := o.readSecretRefresh(f, env); err != nil {
 		return nil, err
 	}
-	var err error
 	if o.LogLevel, err = telemetry.ParseLevel(logLevel); err != nil {
 		return nil, &UsageError{"--log-level: " + err.Error()}
 	}
@@ -587,16 +585,6 @@ func envOr(env LookupEnv, name, otherwise string) string {
 		return v
 	}
 	return otherwise
-}
-
-func splitList(s string) []string {
-	var out []string
-	for part := range strings.SplitSeq(s, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, part)
-		}
-	}
-	return out
 }
 
 func truthy(s string) bool {

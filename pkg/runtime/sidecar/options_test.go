@@ -120,7 +120,6 @@ func TestParseOptionsErrors(t *testing.T) {
 		{"mtls without an authority", []string{"--app-id", "a", "--enable-mtls"}, "--enable-mtls needs --sentry-address: the address of the certificate authority, such as localhost:50001"},
 		{"mtls without roots", []string{"--app-id", "a", "--enable-mtls", "--sentry-address", "localhost:50001"}, "--enable-mtls needs the environment variable DAPR_TRUST_ANCHORS: the PEM root certificates to trust"},
 		{"kubernetes without an operator", []string{"--app-id", "a", "--mode", "kubernetes"}, "--mode kubernetes needs --control-plane-address: the address of the operator, such as dapr-api.dapr-system.svc.cluster.local:443"},
-		{"argument", []string{"--app-id", "a", "run"}, `unexpected argument "run": daprd takes flags only, such as --app-id run`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := ParseOptions(c.args, env())

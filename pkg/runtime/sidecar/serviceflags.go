@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -91,7 +92,7 @@ func (o *Options) service(flag, value, name string) string {
 // "no address" also as a pair of quotes.
 func addressList(list, port string) []string {
 	var all []string
-	for address := range strings.SplitSeq(list, ",") {
+	for _, address := range spelling.List(list) {
 		if address = strings.TrimPrefix(strings.Trim(address, "\"' \t"), "dns:///"); address == "" {
 			continue
 		}
@@ -121,6 +122,10 @@ func (o *Options) whyNo(service, flag string, addresses []string, off bool) stri
 		return ""
 	case o.Mode == ModeKubernetes:
 		return fmt.Sprintf("this sidecar has no %s: install one with \"dapr upgrade -k\" and restart the pod, and check that the annotation dapr.io/%s is not empty", service, flag)
+	case flag == schedulerFlag && len(o.PlacementAddresses) > 0: // as in a Compose file from before Dapr 1.15
+		return "this sidecar has no scheduler, which jobs, reminders and workflows need beside placement: add a service \"scheduler\" with the same image, " +
+			"a volume at /var/lock and the command \"/scheduler --etcd-data-dir /var/lock/dapr/scheduler --override-broadcast-host-port scheduler:50006\", " +
+			"and give daprd --scheduler-host-address scheduler:50006"
 	}
 	return fmt.Sprintf("this sidecar has no %s: start the app with \"dapr run\", or give daprd --%s", service, flag)
 }

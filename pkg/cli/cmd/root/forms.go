@@ -14,14 +14,16 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 )
 
 // This file gives all commands the same forms, beside those that they have for existing scripts.
 
-// addCommonForms adds --app-id and the common durations to a command and its subcommands.
+// addCommonForms adds --app-id, the common durations and lists of several lines to a command and its subcommands.
 func addCommonForms(cmd *cobra.Command, f *cmdutil.Factory) {
 	for _, flags := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
 		flags.VisitAll(acceptDurations)
+		flags.VisitAll(spelling.AcceptLines)
 	}
 	for _, name := range []string{"app", "publish-app-id"} {
 		if old := cmd.Flags().Lookup(name); old != nil && cmd.Flags().Lookup("app-id") == nil {

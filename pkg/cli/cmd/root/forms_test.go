@@ -266,3 +266,15 @@ func TestPeekWithoutALimitReadsAllPages(t *testing.T) {
 	require.Regexp(t, `(?s)"id": "e".*"id": "e1".*"id": "e2"`, out)
 	require.NotContains(t, out, `"next"`)
 }
+
+func TestListsMayHaveSeveralLines(t *testing.T) {
+	for _, c := range []struct{ line, flag, variable string }{
+		{"dapr doctor", "sidecars", "DAPR_SIDECARS"},
+		{"dapr run", "resources-path", "DAPR_RESOURCES_PATH"},
+		{"dapr test", "mock", "DAPR_MOCK"},
+	} {
+		cmd, errOut, _ := parse(t, []string{c.variable + "=localhost:1,\r\n localhost:2\n"}, c.line)
+		require.NotNil(t, cmd, errOut)
+		assert.Equal(t, []string{"localhost:1", "localhost:2"}, cmd.Flags().Lookup(c.flag).Value.(pflag.SliceValue).GetSlice(), c.variable)
+	}
+}

@@ -164,8 +164,8 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		buildinfo.NewCmdBuildInfo(f),
 	)
 	cmd.AddCommand(completion.NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
-	addCommonForms(cmd, f)
 	addSidecarsFlag(cmd)
+	addCommonForms(cmd, f)
 	return cmd
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -55,12 +56,12 @@ func (opts *options) ageFlag(cmd *cobra.Command, p *time.Time, name, shorthand, 
 func statusFlag(cmd *cobra.Command, p *[]string, name, shorthand, usage string) {
 	known := workflowapi.Statuses()
 	defineParsed(cmd, name, shorthand, usage, func(text string) error {
-		for status := range strings.SplitSeq(strings.ToUpper(text), ",") {
-			if !slices.Contains(known, status) {
-				return fmt.Errorf("use one or more of %s", strings.Join(known, ", "))
-			}
-			*p = append(*p, status)
+		statuses := spelling.List(strings.ToUpper(text))
+		unknown := func(status string) bool { return !slices.Contains(known, status) }
+		if len(statuses) == 0 || slices.ContainsFunc(statuses, unknown) {
+			return fmt.Errorf("use one or more of %s", strings.Join(known, ", "))
 		}
+		*p = append(*p, statuses...)
 		return nil
 	})
 	_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(known, cobra.ShellCompDirectiveNoFileComp)) // fails only for an undefined flag

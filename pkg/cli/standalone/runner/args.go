@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
@@ -86,10 +87,7 @@ func localPort(goos string, port, windowsPort int) int {
 // withPort adds a port to each address in a comma-separated list that has none.
 func withPort(addresses string, port int) string {
 	var list []string
-	for address := range strings.SplitSeq(addresses, ",") {
-		if address = strings.TrimSpace(address); address == "" {
-			continue
-		}
+	for _, address := range spelling.List(addresses) {
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(port))
 		}

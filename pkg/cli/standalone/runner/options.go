@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -196,7 +197,7 @@ func (o *RunOptions) option(flag string) string {
 func (o *RunOptions) Complete() error {
 	o.AppPort = max(o.AppPort, 0)
 	o.AppProtocol = strings.ToLower(o.AppProtocol)
-	if o.ListenAddresses == "" {
+	if len(spelling.List(o.ListenAddresses)) == 0 {
 		o.ListenAddresses = loopback()
 	}
 	var dirErr error

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
 )
@@ -139,9 +140,9 @@ func loopback() string {
 
 // listenHosts returns ListenAddresses as a list without brackets.
 func (o *RunOptions) listenHosts() []string {
-	hosts := strings.Split(o.ListenAddresses, ",")
+	hosts := spelling.List(o.ListenAddresses)
 	for i, host := range hosts {
-		hosts[i] = strings.Trim(strings.TrimSpace(host), "[]")
+		hosts[i] = strings.Trim(host, "[]")
 	}
 	return hosts
 }

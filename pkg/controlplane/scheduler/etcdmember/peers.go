@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
@@ -41,11 +42,15 @@ func ValidateName(name string) error {
 // ParsePeers reads NAME=URL,NAME=URL. Only a single member may have the port 0, which takes a free one.
 func ParsePeers(text string) ([]Peer, error) {
 	var peers []Peer
-	for entry := range strings.SplitSeq(text, ",") {
-		name, address, _ := strings.Cut(strings.TrimSpace(entry), "=")
+	entries := spelling.List(text)
+	if len(entries) == 0 {
+		entries = []string{text} // for the error
+	}
+	for _, entry := range entries {
+		name, address, _ := strings.Cut(entry, "=")
 		peer := Peer{Name: name, URL: address}
 		_, port, err := peer.hostPort()
-		if err != nil || port == 0 && strings.Contains(text, ",") {
+		if err != nil || port == 0 && len(entries) > 1 {
 			return nil, fmt.Errorf("%q is not of the form NAME=http://HOST:PORT or NAME=https://HOST:PORT", entry)
 		}
 		if err := ValidateName(name); err != nil {

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/pflag"
 	"gopkg.in/natefinch/lumberjack.v2"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -72,10 +72,8 @@ func (f *Flags) names() (all []string) {
 	if f.File != "" {
 		add(f.File, true)
 	}
-	for name := range strings.SplitSeq(f.outputs, ",") {
-		if name = strings.TrimSpace(name); name != "" {
-			add(name, isFile(name))
-		}
+	for _, name := range spelling.List(f.outputs) {
+		add(name, isFile(name))
 	}
 	if len(all) == 0 {
 		return []string{stdoutName}

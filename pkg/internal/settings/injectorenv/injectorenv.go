@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -24,7 +25,7 @@ func Settings(get func(name string) string) (inject.Settings, error) {
 	default:
 		return s, badVariable("SIDECAR_IMAGE_PULL_POLICY", string(s.ImagePullPolicy), "use Always, IfNotPresent or Never")
 	}
-	s.ImagePullSecrets = strings.FieldsFunc(get("SIDECAR_IMAGE_PULL_SECRETS"), func(r rune) bool { return r == ',' || r == ' ' })
+	s.ImagePullSecrets = strings.FieldsFunc(get("SIDECAR_IMAGE_PULL_SECRETS"), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 	s.ClusterDomain = cmp.Or(get("KUBE_CLUSTER_DOMAIN"), s.ClusterDomain)
 	s.TrustDomain = cmp.Or(get("DAPR_CONTROL_PLANE_TRUST_DOMAIN"), s.TrustDomain)
 	s.SentryAddress = get("DAPR_SENTRY_ADDRESS")
