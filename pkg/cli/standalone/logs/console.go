@@ -46,6 +46,8 @@ type Output struct {
 	Intercept func(line string) (show, log bool)
 	// Raw passes the bytes to the screen at once and unchanged, without prefix and filter. The logs still get lines.
 	Raw bool
+	// Bare is for a log collector: the screen gets only whole lines, without prefix and colours. With Raw, it gets them unchanged.
+	Bare bool
 	// Interactive, with Raw, keeps other lines off an incomplete one, such as a prompt, and shows that again when it continues.
 	Interactive bool
 
@@ -76,8 +78,8 @@ func (o *Output) Write(p []byte) (int, error) {
 	switch {
 	case o.Interactive:
 		o.showInteractive(p)
-	case o.Raw:
-		o.Console.between(func() { _, _ = o.Screen.Write(p) })
+	case o.Raw && !o.Bare:
+		o.showRaw(p)
 	}
 	o.partial = append(o.partial, p...)
 	for {
@@ -86,20 +88,25 @@ func (o *Output) Write(p []byte) (int, error) {
 			break
 		}
 		if end < 0 {
-			o.emit(o.partial)
+			o.emit(o.partial, o.partial)
 			o.partial = o.partial[:0]
 			break
 		}
-		o.emit(bytes.TrimSuffix(o.partial[:end], []byte("\r")))
+		o.emit(bytes.TrimSuffix(o.partial[:end], []byte("\r")), o.partial[:end+1])
 		o.partial = o.partial[end+1:]
 	}
-	if len(o.partial) > o.shown && o.Filter == nil && o.Intercept == nil && !o.Raw {
+	showsPrompts := o.Filter == nil && o.Intercept == nil && !o.Raw && !o.Bare
+	if len(o.partial) > o.shown && showsPrompts {
 		if o.flush == nil {
 			o.flush = time.AfterFunc(promptDelay, o.showPartial)
 		}
 		o.flush.Reset(promptDelay)
 	}
 	return len(p), nil
+}
+
+func (o *Output) showRaw(p []byte) {
+	o.Console.between(func() { _, _ = o.Screen.Write(p) })
 }
 
 func (o *Output) showInteractive(p []byte) {
@@ -125,13 +132,16 @@ func (o *Output) close() {
 		o.flush.Stop()
 	}
 	if len(o.partial) > 0 {
-		o.emit(o.partial)
+		o.emit(o.partial, o.partial)
 		o.partial = nil
 	}
 }
 
-// emit shows and logs one line.
-func (o *Output) emit(line []byte) {
+// emit shows and logs one line. written is the line with its line break, if it has one.
+func (o *Output) emit(line, written []byte) {
+	if o.Raw && o.Bare && !o.Interactive {
+		o.showRaw(written)
+	}
 	plain := iostreams.Plain(string(line))
 	style, show, log := "", true, true
 	if o.Intercept != nil {
@@ -147,10 +157,14 @@ func (o *Output) emit(line []byte) {
 	if show && !o.Raw {
 		c.mu.Lock()
 		defer c.mu.Unlock() // the logs get the lines in the order of the screen
-		if c.open == o {
+		switch {
+		case c.open == o:
 			fmt.Fprintf(o.Screen, "%s\n", line[min(o.shown, len(line)):])
 			c.open = nil
-		} else {
+		case o.Bare:
+			c.breakLine()
+			fmt.Fprintf(o.Screen, "%s\n", line)
+		default:
 			c.breakLine()
 			fmt.Fprintf(o.Screen, "%s%s\n", c.paint(o.Style, o.Prefix), c.paint(style, string(line)))
 		}

@@ -451,6 +451,7 @@ func (r *run) appOutput(screen io.Writer) *logs.Output {
 
 func (r *run) output(prefix, style string, screen io.Writer, log *logs.File) *logs.Output {
 	o := &logs.Output{Console: r.console, Prefix: prefix, Style: style, Screen: screen, Log: io.Discard, Merged: r.logs.Both}
+	o.Bare = r.RawApp && r.LogAsJSON
 	if log != nil {
 		o.Log = log
 	}
