@@ -31,3 +31,21 @@ func (l Layout) CheckOwner() error {
 	}
 	return nil
 }
+
+// AdviseOwner returns what to do if the data directory belongs to another user, and otherwise "". That happens in a
+// container whose image has run "dapr init" as root, because a new volume gets the owner of the image's directory.
+func (l Layout) AdviseOwner() string {
+	info, err := os.Stat(l.Data())
+	if err != nil {
+		return ""
+	}
+	return ownerAdvice(l.Data(), int(info.Sys().(*syscall.Stat_t).Uid), os.Geteuid())
+}
+
+func ownerAdvice(dir string, owner, user int) string {
+	if owner == user {
+		return ""
+	}
+	return fmt.Sprintf(`%s belongs to the user %d, and this is the user %d: as root, run "chown -R %[3]d %[1]s"; `+
+		`in a Dockerfile, do that after "dapr init", and mount a new volume there, which gets that owner`, dir, owner, user)
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -79,6 +80,9 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 func adviseData(l layout.Layout, err error) error {
 	if !layout.IsReadOnly(err) {
 		return err
+	}
+	if advice := l.AdviseOwner(); advice != "" && errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w; %s", err, advice)
 	}
 	return fmt.Errorf("%w; mount a writable volume at %s, or set DAPR_RUNTIME_PATH to a writable directory", err, l.Data())
 }
