@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc"
@@ -239,7 +241,7 @@ func (s *Sidecar) register() {
 		MetricsEnabled: s.o.EnableMetrics, MaxBodySize: s.o.MaxBodySize, ReadBufferSize: s.o.ReadBufferSize,
 	})
 	if err != nil {
-		s.log.Warn("`dapr list` does not show this app, and other apps may not find it: " + err.Error())
+		s.log.Log(context.Background(), levelOfUnregistered(dir, err), "`dapr list` does not show this app, and other apps may not find it: "+err.Error())
 		return
 	}
 	s.registration = r
@@ -249,6 +251,16 @@ func (s *Sidecar) register() {
 			s.log.Warn("`dapr components` does not show this app's components: " + err.Error())
 		}
 	}
+}
+
+// levelOfUnregistered returns the level at which the log has a failure to register in a directory. In the image, the home
+// directory is /, which the user cannot write to, and no CLI or other sidecar would read the registry.
+func levelOfUnregistered(registry string, err error) slog.Level {
+	readOnly := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+	if readOnly && registry == instances.Folder("/.dapr") {
+		return slog.LevelDebug
+	}
+	return slog.LevelWarn
 }
 
 // registry returns the directory in which the sidecars of this user register, or "".
