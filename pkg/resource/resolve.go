@@ -76,6 +76,9 @@ type Env struct {
 	Secret func(ctx context.Context, store, name string) (map[string]string, error)
 	// Used is called with each value that is taken from the result of Secret. It may be nil.
 	Used func(store string, ref SecretKeyRef, value string)
+	// Omit is called if Secret has failed for a setting. If it returns true, the resource is resolved without that
+	// setting. It may be nil.
+	Omit func(setting string, err *SecretError) bool
 	// Log receives a warning if an envRef names a variable that is not set, or if a secretKeyRef
 	// has no secret store. It may be nil.
 	Log *slog.Logger
@@ -146,6 +149,9 @@ func (r *resolver) all(ctx context.Context, what string, pairs []NameValuePair, 
 	var errs []error
 	for _, p := range pairs {
 		value, err := r.pair(ctx, p)
+		if r.omits(p.Name, err) {
+			continue
+		}
 		if err != nil {
 			err = fmt.Errorf("%s %s: %w", what, p.Name, err)
 		}
@@ -159,6 +165,12 @@ func (r *resolver) all(ctx context.Context, what string, pairs []NameValuePair, 
 		set(p, value)
 	}
 	return errors.Join(errs...)
+}
+
+// omits reports whether the resource does without a setting whose value has an error, which may be nil.
+func (r *resolver) omits(setting string, err error) bool {
+	unread, ok := errors.AsType[*SecretError](err)
+	return ok && unread.Key == "" && r.env.Omit != nil && r.env.Omit(setting, unread)
 }
 
 func (r *resolver) pair(ctx context.Context, p NameValuePair) (string, error) {

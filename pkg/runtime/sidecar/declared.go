@@ -48,8 +48,12 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 	}
 	var renewed <-chan struct{} // nil unless the open driver keeps its certificate
 	warnOfPodStorage := s.podStorageWarning(c)
+	passwords := missingPasswords{component: c, warn: func(text string) {
+		s.log.Warn(fmt.Sprintf("Component %s %s: add the secret, or remove the setting", spec.LogName(), text))
+	}}
 	d = s.withRotation(d, func(ctx context.Context, env resource.Env) error {
 		ctx = s.attachMock(ctx, c, &env)
+		passwords.begin(&env)
 		resolveCtx, cancel := context.WithTimeout(ctx, openTimeout)
 		defer cancel()
 		resolved, err := c.Resolve(resolveCtx, env)
@@ -71,7 +75,7 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 			renewed = s.identity.nextRenewal()
 		}
 		secrets := resolved.Hider() // before the driver can change the settings
-		return secrets.Err(s.openAsApp(openCtx, owner, resolved))
+		return passwords.explain(secrets.Err(s.openAsApp(openCtx, owner, resolved)))
 	})
 	secretChanged := d.WaitStale
 	d.WaitStale = func(ctx context.Context) bool {

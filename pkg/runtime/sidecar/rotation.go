@@ -3,10 +3,13 @@ package sidecar
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/opener"
 )
 
@@ -15,6 +18,8 @@ import (
 type usedSecrets struct {
 	store  string
 	values map[string]map[string]string // by name and key
+	// missing has the names of the secrets that did not exist.
+	missing []string
 }
 
 func (u *usedSecrets) add(store string, ref resource.SecretKeyRef, value string) {
@@ -31,12 +36,18 @@ func (s *Sidecar) withRotation(d opener.Resource, open func(context.Context, res
 	var used usedSecrets
 	d.Open = func(ctx context.Context) error {
 		used = usedSecrets{values: make(map[string]map[string]string)}
-		env := s.env(s.secrets.Resolve)
+		env := s.env(func(ctx context.Context, store, name string) (map[string]string, error) {
+			values, err := s.secrets.Resolve(ctx, store, name)
+			if errors.Is(err, errclass.Missing) && !slices.Contains(used.missing, name) {
+				used.store, used.missing = store, append(used.missing, name)
+			}
+			return values, err
+		})
 		env.Used = used.add
 		return open(ctx, env)
 	}
 	d.WaitStale = func(ctx context.Context) bool {
-		return len(used.values) > 0 && s.waitForRotation(ctx, d.Label, used)
+		return len(used.values)+len(used.missing) > 0 && s.waitForRotation(ctx, d.Label, used)
 	}
 	return d
 }
@@ -62,8 +73,8 @@ func (s *Sidecar) waitForRotation(ctx context.Context, label string, used usedSe
 	return false
 }
 
-// changedSecret returns the name of a secret that has another value, or "". With an error it returns none,
-// because the resource could not be opened again.
+// changedSecret returns the name of a secret that has another value or has appeared, or "". With an error it returns
+// none, because the resource could not be opened again.
 func (s *Sidecar) changedSecret(ctx context.Context, used usedSecrets) (changed string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -80,6 +91,15 @@ func (s *Sidecar) changedSecret(ctx context.Context, used usedSecrets) (changed 
 			if value != old {
 				changed = name
 			}
+		}
+	}
+	for _, name := range used.missing {
+		_, err := s.secrets.Resolve(ctx, used.store, name)
+		switch {
+		case err == nil:
+			changed = name
+		case !errors.Is(err, errclass.Missing):
+			return "", &resource.SecretError{Store: used.store, Secret: name, Err: err}
 		}
 	}
 	return changed, nil
