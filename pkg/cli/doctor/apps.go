@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/clientpassword"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -278,8 +279,12 @@ func (s *snapshot) references(ctx context.Context, c *resource.Component, all []
 		}
 		switch there := known[key]; {
 		case there.missing:
+			effect := "the component cannot be opened"
+			if clientpassword.Is(c, p.Name) {
+				effect = "the component connects without a password"
+			}
 			found = append(found, problem("the Component %s/%s reads %s from the Secret %q, which does not exist", c.Namespace(), c.Name(), p.Name, ref.Name).
-				WithEffect("the component cannot be opened").WithFix("kubectl create secret generic %s -n %s --from-literal=%s=VALUE, or: %s", ref.Name, c.Namespace(), cmp.Or(ref.Key, ref.Name), edit))
+				WithEffect(effect).WithFix("kubectl create secret generic %s -n %s --from-literal=%s=VALUE, or: %s", ref.Name, c.Namespace(), cmp.Or(ref.Key, ref.Name), edit))
 		case !slices.Contains(there.keys, cmp.Or(ref.Key, ref.Name)):
 			found = append(found, problem("the Component %s/%s reads %s from the Secret %q, which has no key %q, only %s", c.Namespace(), c.Name(), p.Name, ref.Name, cmp.Or(ref.Key, ref.Name), cmp.Or(few(there.keys), "none")).
 				WithEffect("the component cannot be opened").WithFix("%s", edit))

@@ -284,6 +284,7 @@ func (c *checker) checkSecrets(h *resource.Header, name, field string, refs map[
 		dirs = []string{"."}
 	}
 	for _, dir := range dirs {
+		c.checkMountedSecrets(h, store, dir, refs)
 		has := c.secretsOf(store, dir)
 		for _, at := range slices.Sorted(maps.Keys(refs)) {
 			if has != nil && !has(refs[at].Name) {

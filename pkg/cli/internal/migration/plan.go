@@ -92,6 +92,7 @@ func (m *Migration) Check(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	checkActorIDs(p.Apps, &p.Findings)
+	checkSecrets(ctx, m.cluster.Clientset, resources, p.Apps, &p.Findings)
 	members, err := m.checkJobs(ctx, p)
 	if err != nil {
 		return nil, err

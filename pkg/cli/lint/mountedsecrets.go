@@ -1,0 +1,34 @@
+package lint
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// checkMountedSecrets is checkSecrets for a store of the type local.file whose secretsFile is not on this machine, such
+// as /components/secrets.json in a container. Compose files mount it with the resources, so a file of that name beside
+// the store's YAML file takes its place. dir is the working directory of the sidecar.
+func (c *checker) checkMountedSecrets(h *resource.Header, store *resource.Component, dir string, refs map[string]resource.SecretKeyRef) {
+	given := settingOf(store, "secretsFile")
+	if _, err := os.Stat(pathsetting.Base{Home: c.home, Dir: dir}.SecretsFile(given)); given == "" || err == nil {
+		return
+	}
+	beside := filepath.Join(filepath.Dir(store.Head().Source.File), filepath.Base(given))
+	mounted := *store
+	first := resource.NameValuePair{Name: "secretsFile", Value: new(resource.Value(beside))} // it hides the store's own
+	mounted.Spec.Metadata = slices.Concat([]resource.NameValuePair{first}, store.Spec.Metadata)
+	secrets, err := readSecrets(&mounted)
+	if err != nil {
+		return // checkPaths reports the missing file
+	}
+	for _, at := range slices.Sorted(maps.Keys(refs)) {
+		if name := refs[at].Name; !secrets.has(name) {
+			c.warning(h, at+".name", "the secret store %s has no secret %q, if %s is the file that it reads as %s", store.Name(), name, beside, given)
+		}
+	}
+}
