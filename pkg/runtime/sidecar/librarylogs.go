@@ -3,7 +3,6 @@ package sidecar
 import (
 	"context"
 	"io"
-	"log"
 	"log/slog"
 
 	"google.golang.org/grpc/grpclog"
@@ -24,8 +23,9 @@ func captureLibraryLogs(ctx context.Context, to *slog.Logger, env LookupEnv) {
 	if ctx.Value(captureKey{}) == nil {
 		return
 	}
-	slog.SetDefault(telemetry.Scope(to, "dapr.contrib"))
+	to = telemetry.Scope(to, "dapr.contrib")
+	slog.SetDefault(to)
 	if env.get("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
-		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, log.Writer()))
+		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, slog.NewLogLogger(to.Handler(), slog.LevelInfo).Writer()))
 	}
 }
