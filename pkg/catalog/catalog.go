@@ -26,6 +26,8 @@ type Component struct {
 	// AlsoRead are more names that the code of the driver or of the component library reads, in lower case:
 	// old names, and those of shared code such as the authentication. They are never suggested.
 	AlsoRead []string
+	// CaseSensitive are the names that the driver reads only as they are spelled here. It reads the others in any case.
+	CaseSensitive []string
 	// Alternatives has the names that can take the place of a required one.
 	Alternatives map[string][]string
 	// Capabilities are the features of a state store, or the operations of a binding.
@@ -109,24 +111,19 @@ func insteadOf(category string) string {
 	return fmt.Sprintf("unknown category %q; known are %s", category, strings.Join(resource.Categories(), ", "))
 }
 
-// unlisted are names that are accepted for every type: old names, the names for
-// the authentication at Azure and AWS, and those that "dapr test" writes.
-var unlisted = strings.Fields(`
-	daprTestDisposable daprTestMockToken daprTestTopicPrefix
-	authRequired cleanupIntervalInSeconds guestConfig maxRetries maxRetryBackoff processingTimeout redeliverInterval timeoutInSeconds url useAzureAD
-	azureADAuthMethods azureAuthMethods azureCertificate azureCertificateFile azureCertificatePassword azureClientId azureClientSecret
-	azureCloud azureEnvironment azureSubscriptionId azureTenantId clientId clientSecret entraIDAuthMethods microsoftEntraIDAuthMethods
-	spnCertificate spnCertificateFile spnCertificatePassword spnClientId spnClientSecret spnTenantId tenantId
-	awsIamRoleArn awsSessionToken awsStsSessionName accessKey assumeRoleArn assumeRoleSessionName awsAccessKey awsRegion awsSecretKey endpoint region secretKey sessionName sessionToken
-	trustAnchorArn trustProfileArn`)
+// ofTests are the names that "dapr test" writes into components of any type.
+var ofTests = []string{"daprTestDisposable", "daprTestMockToken", "daprTestTopicPrefix"}
 
-// Reads reports whether the type has a setting of this name.
+// Reads reports whether the type has a setting of this name, in this spelling.
 func (c *Component) Reads(name string) bool {
+	if lists(c.CaseSensitive, name) {
+		return slices.Contains(c.CaseSensitive, name)
+	}
 	same := func(setting string) bool {
 		if suffix, ok := strings.CutPrefix(setting, "<topic-name>"); ok {
-			return strings.HasSuffix(strings.ToLower(name), suffix)
+			return strings.HasSuffix(name, suffix)
 		}
-		return sameSetting(setting, name)
+		return strings.EqualFold(setting, name)
 	}
 	return slices.ContainsFunc(c.Settings, same) || slices.ContainsFunc(c.AlsoRead, same)
 }
@@ -148,34 +145,70 @@ func CheckSettings(c *resource.Component) []*resource.Error {
 	mistakes := known.checkEffects(c)
 	for i, item := range c.Spec.Metadata {
 		inTable := slices.ContainsFunc(known.WithoutEffect(), func(n NoEffect) bool { return sameSetting(n.Setting, item.Name) })
-		if inTable || known.Reads(item.Name) || lists(unlisted, item.Name) {
-			continue
+		if !inTable && !known.Reads(item.Name) && !lists(ofTests, item.Name) {
+			mistakes = append(mistakes, known.unread(c, i))
 		}
-		mistake := mistakeAt(c, fmt.Sprintf("spec.metadata[%d].name", i), "%s does not use %s", c.Spec.Type, item.Name)
-		mistake.Harmless = true
-		if likely := nearest.Name(item.Name, known.Settings); likely != "" && !sets(c, likely) {
-			mistake.Message += fmt.Sprintf("; did you mean %s?", likely)
-			mistake.Harmless = !resource.Protects(likely)
-			if nearest.IsTypo(item.Name, likely) {
-				mistake.Meant = likely
-				mistake.Harmless = mistake.Harmless && !lists(guards, likely) && !lists(known.missing(c), likely)
-			}
-		}
-		mistakes = append(mistakes, mistake)
 	}
 	return mistakes
 }
 
+// unread returns the mistake for an item of spec.metadata whose name the driver does not read.
+func (c *Component) unread(declared *resource.Component, index int) *resource.Error {
+	item := declared.Spec.Metadata[index]
+	mistake := mistakeAt(declared, fmt.Sprintf("spec.metadata[%d].name", index), "%s does not use %s", declared.Spec.Type, item.Name)
+	mistake.Harmless = true
+	likely, respelled := c.respelling(item.Name)
+	if !respelled {
+		likely = nearest.Name(item.Name, c.Settings)
+	}
+	isSet := slices.ContainsFunc(declared.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.EqualFold(p.Name, likely) && c.Reads(p.Name) })
+	if likely == "" || isSet {
+		return mistake
+	}
+	mistake.Message += fmt.Sprintf("; did you mean %s?", likely)
+	switch {
+	case respelled:
+		// Apps run with such names, so only a protection that is asked for keeps the component closed.
+		mistake.Meant = likely
+		protects := resource.Protects(likely) || lists(guards, likely)
+		mistake.Harmless = !protects || NoEffect{Harmless: off}.allows(item)
+	case nearest.IsTypo(item.Name, likely):
+		mistake.Meant = likely
+		mistake.Harmless = !resource.Protects(likely) && !lists(guards, likely) && !lists(c.missing(declared), likely)
+	default:
+		mistake.Harmless = !resource.Protects(likely)
+	}
+	if advice := afterCorrection[likely]; advice != "" {
+		mistake.Message += " " + advice
+	}
+	return mistake
+}
+
+// afterCorrection says what becomes of the data that an app has stored while a setting was misspelled.
+var afterCorrection = map[string]string{
+	"primaryEncryptionKey": `Values that were saved under this name are in clear text: correct it and run "dapr state reencrypt", or remove it to keep them as they are`,
+	"keyPrefix":            "Keys that were saved under this name have the default prefix: remove it to keep them",
+}
+
+// respelling returns the setting that differs from a name only in case and underscores, as enableTLS does from enable_tls.
+func (c *Component) respelling(name string) (setting string, found bool) {
+	for _, setting := range slices.Concat(c.CaseSensitive, c.Settings) {
+		if sameSetting(setting, name) {
+			return setting, true
+		}
+	}
+	return "", false
+}
+
 func lists(settings []string, name string) bool {
-	return slices.ContainsFunc(settings, func(setting string) bool { return sameSetting(setting, name) })
+	return slices.ContainsFunc(settings, func(setting string) bool { return strings.EqualFold(setting, name) })
 }
 
 func sets(c *resource.Component, name string) bool {
-	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return sameSetting(p.Name, name) })
+	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.EqualFold(p.Name, name) })
 }
 
-// sameSetting compares names of settings. Some have underscores in the documentation, such as
-// project_id, but not in the driver.
+// sameSetting reports whether two names differ only in case and underscores. No driver compares names like this.
 func sameSetting(a, b string) bool {
 	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
 }

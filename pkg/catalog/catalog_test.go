@@ -48,7 +48,7 @@ func TestMisspelledMetadata(t *testing.T) {
 		{"state.redis", "redisHots", "state.redis does not use redisHots; did you mean redisHost?"},
 		{"state.redis", "colour", "state.redis does not use colour"},
 		{"state.mysql", "conectionString", "state.mysql does not use conectionString; did you mean connectionString?"},
-		{"state.postgresql", "keyprefx", "state.postgresql does not use keyprefx; did you mean keyPrefix?"},
+		{"state.postgresql", "keyprefx", "state.postgresql does not use keyprefx; did you mean keyPrefix? Keys that were saved under this name have the default prefix: remove it to keep them"},
 		{"secretstores.local.file", "secretFile", "secretstores.local.file does not use secretFile; did you mean secretsFile?"},
 	} {
 		c := withMetadata(tt.typ, "v1", tt.name)
@@ -210,4 +210,30 @@ func TestSettingsThatProtectData(t *testing.T) {
 	pattern := map[string]string{"topicsPattern": "orders-.*"}
 	require.ErrorContains(t, catalog.CheckProtections("pubsub.pulsar", pattern), "subscribe to each topic by its name")
 	require.ErrorContains(t, catalog.CheckSubscription("pubsub.pulsar", pattern), "pubsub.pulsar does not implement topicsPattern")
+}
+
+func TestOtherSpellingsAreNoSettings(t *testing.T) {
+	for _, tt := range []struct {
+		typ, item, meant string
+		harmless         bool
+	}{
+		{"state.redis", "{name: primary_encryption_key, secretKeyRef: {name: k}}", "primaryEncryptionKey", false},
+		{"state.redis", "{name: ENABLE_TLS, value: 'true'}", "enableTLS", false},
+		{"state.postgresql", "{name: ssl_root_cert, value: ca.pem}", "sslRootCert", false},
+		// A store that has run with one of these must still open.
+		{"state.redis", "{name: enable_tls, value: 'false'}", "enableTLS", true},
+		{"state.redis", "{name: primary_encryption_key, value: ''}", "primaryEncryptionKey", true},
+		{"state.redis", "{name: key_prefix, value: none}", "keyPrefix", true},
+		{"state.redis", "{name: redis_host, value: 'localhost:6379'}", "redisHost", true},
+		{"state.gcp.firestore", "{name: entityKind, value: k}", "entity_kind", true},
+		{"bindings.kafka", "{name: PublishTopic, value: t}", "publishTopic", true},
+	} {
+		c := withMetadata(tt.typ, "v1")
+		require.NoError(t, yaml.Unmarshal([]byte("["+tt.item+"]"), &c.Spec.Metadata))
+		mistakes := catalog.CheckSettings(c)
+		require.Len(t, mistakes, 1, tt.item)
+		require.Equal(t, tt.meant, mistakes[0].Meant, tt.item)
+		require.Contains(t, mistakes[0].Message, "did you mean "+tt.meant+"?")
+		require.Equal(t, tt.harmless, mistakes[0].Harmless, tt.item)
+	}
 }

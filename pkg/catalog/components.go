@@ -7,8 +7,7 @@ var all = []Component{
 		"accessKey", "assumeRoleArn", "assumeRoleSessionName", "bucket", "disableSSL", "endpoint", "forcePathStyle", "insecureSSL",
 		"maxSize", "partSize", "prefix", "region", "secretKey", "sessionToken", "trustAnchorArn", "trustProfileArn",
 	}, AlsoRead: []string{
-		"awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger", "metadata", "priority",
-		"properties", "queryindexname", "rawpayload", "sessionname", "ttl", "ttlinseconds",
+		"awsaccesskey", "awsregion", "awssecretkey", "sessionname",
 	}},
 	{Type: "binarystore.azure.blobstorage", Version: "v1", OnlyInAll: true, Settings: []string{
 		"accountKey", "accountName", "connectionString", "containerName", "disableEntityManagement", "endpoint", "maxSize", "prefix",
@@ -16,28 +15,25 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
 		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
-		"cloud", "container", "decodebase64", "entraidauthmethods", "getblobretrycount", "metadata", "microsoftentraidauthmethods", "priority",
-		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
-		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
-		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
-		"ttlinseconds",
+		"container", "decodebase64", "entraidauthmethods", "getblobretrycount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tablename", "tenantid",
+	}, CaseSensitive: []string{
+		"getBlobRetryCount",
 	}},
 	{Type: "binarystore.gcp.bucket", Version: "v1", OnlyInAll: true, Settings: []string{
 		"authProviderX509CertURL", "authURI", "bucket", "clientEmail", "clientID", "clientX509CertURL", "endpoint", "maxSize",
 		"partSize", "prefix", "privateKey", "privateKeyID", "projectID", "tokenURI", "type",
 	}, AlsoRead: []string{
-		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "priority", "private_key", "private_key_id",
-		"project_id", "queryindexname", "rawpayload", "token_uri", "ttl", "ttlinseconds",
+		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "private_key", "private_key_id", "project_id",
+		"token_uri",
 	}},
 	{Type: "binarystore.in-memory", Version: "v1", Settings: []string{
 		"maxSize", "maxTotalSize", "prefix",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "binarystore.localstorage", Version: "v1", Settings: []string{
 		"maxSize", "prefix", "rootPath",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.alicloud.tablestore", Version: "v1", Title: "AliCloud Table Store", OnlyInAll: true, Capabilities: []string{
 		"create", "delete", "get", "list",
@@ -46,10 +42,7 @@ var all = []Component{
 	}, Settings: []string{
 		"accessKey", "accessKeyID", "accessKeySecret", "direction", "endpoint", "instanceName", "route", "tableName",
 	}, AlsoRead: []string{
-		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
-		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "region", "secretkey", "sessiontoken",
-		"trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
 	}},
 	{Type: "bindings.aws.dynamodb", Version: "v1", Title: "AWS DynamoDB", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -59,9 +52,7 @@ var all = []Component{
 		"accessKey", "direction", "endpoint", "region", "route", "secretKey", "sessionToken", "table",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
-		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "bindings.aws.kinesis", Version: "v1", Title: "AWS Kinesis", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -71,9 +62,7 @@ var all = []Component{
 		"accessKey", "backOffDuration", "backOffMaxRetries", "consumerName", "direction", "endpoint", "mode", "partitionKey",
 		"region", "route", "secretKey", "sessionToken", "streamName",
 	}, AlsoRead: []string{
-		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "bindings.aws.s3", Version: "v1", Title: "AWS S3", OnlyInAll: true, Capabilities: []string{
 		"bulkCreate", "bulkDelete", "bulkGet", "create", "delete", "get", "list", "presign",
@@ -84,9 +73,7 @@ var all = []Component{
 		"forcePathStyle", "insecureSSL", "presignTTL", "region", "route", "secretKey", "sessionToken", "storageClass",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
-		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "bindings.aws.ses", Version: "v1", Title: "AWS Simple Email Service (SES)", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -94,9 +81,7 @@ var all = []Component{
 		"accessKey", "direction", "emailBcc", "emailCc", "emailFrom", "emailTo", "region", "route",
 		"secretKey", "sessionToken", "subject",
 	}, AlsoRead: []string{
-		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "endpoint", "httpclient",
-		"logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn",
-		"ttl", "ttlinseconds",
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "endpoint", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "bindings.aws.sns", Version: "v1", Title: "AWS SNS", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -106,9 +91,7 @@ var all = []Component{
 		"accessKey", "direction", "endpoint", "region", "route", "secretKey", "sessionToken", "topicArn",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
-		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "bindings.aws.sqs", Version: "v1", Title: "AWS SQS", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -118,9 +101,7 @@ var all = []Component{
 		"accessKey", "direction", "endpoint", "queueName", "region", "route", "secretKey", "sessionToken",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
-		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "bindings.azure.blobstorage", Version: "v1", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"bulkCreate", "bulkDelete", "bulkGet", "create", "delete", "get", "list", "presign",
@@ -132,11 +113,12 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
 		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
-		"cloud", "container", "entraidauthmethods", "getblobretrycount", "marker", "metadata", "microsoftentraidauthmethods", "number",
-		"pagestraversed", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
+		"container", "entraidauthmethods", "getblobretrycount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename", "spncertificate",
 		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
 		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
-		"tenantid", "ttl", "ttlinseconds",
+		"tenantid",
+	}, CaseSensitive: []string{
+		"getBlobRetryCount",
 	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "bindings.azure.cosmosdb", Version: "v1", Title: "Azure Cosmos DB (SQL API)", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -147,11 +129,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
-		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
-		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
-		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
-		"tenantid", "ttl", "ttlinseconds",
+		"clientid", "clientsecret", "container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue",
+		"queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable",
+		"storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "bindings.azure.eventgrid", Version: "v1", Title: "Azure Event Grid", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -160,11 +141,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid",
 		"azureclientsecret", "azurecloud", "azureenvironment", "azuresubscriptionid", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
-		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
-		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
-		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "subscriptionid", "table",
-		"tablename", "tenantid", "ttl", "ttlinseconds",
+		"clientid", "clientsecret", "container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue",
+		"queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable",
+		"storageendpoint", "subscriptionid", "table", "tablename", "tenantid",
 	}},
 	{Type: "bindings.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -173,18 +153,14 @@ var all = []Component{
 		"getAllMessageProperties", "messageRetentionInDays", "partitionCount", "resourceGroupName", "route", "storageAccountKey", "storageAccountName", "storageConnectionString",
 		"storageContainerName", "subscriptionID",
 	}, AlsoRead: []string{
-		"accesskey", "accountkey", "accountname", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey",
-		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
-		"azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
-		"backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword", "certificatepath", "checkpointfrequencyperpartition", "clientcert",
-		"clientid", "clientkey", "clientsecret", "cloud", "concurrencymode", "container", "containername", "credentialprovider",
-		"decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "getblobretrycount", "handler", "httpclient", "logger",
-		"maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount", "maxmessagescount", "message-id", "metadata", "microsoftentraidauthmethods", "priority",
-		"properties", "publicaccesslevel", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "region",
-		"secretkey", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
-		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
-		"tablename", "tenantid", "topic", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "x-opt-enqueued-time",
-		"x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "checkpointfrequencyperpartition", "clientcert", "clientid", "clientkey", "clientsecret", "container", "containername",
+		"decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount", "maxmessagescount",
+		"microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountqueue", "storageaccounttable",
+		"storageendpoint", "table", "tablename", "tenantid", "topic",
 	}},
 	{Type: "bindings.azure.servicebusqueues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -195,17 +171,17 @@ var all = []Component{
 		"maxActiveMessages", "maxConcurrentHandlers", "maxConnectionRecoveryInSec", "maxDeliveryCount", "maxRetriableErrorsPerSec", "minConnectionRecoveryInSec", "namespaceName", "publishInitialRetryIntervalInMs",
 		"publishMaxRetries", "queueName", "route", "timeoutInSec", "ttlInSeconds",
 	}, AlsoRead: []string{
-		"accesskey", "accountkey", "accountname", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey",
-		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
-		"azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
-		"backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword", "certificatepath", "clientcert", "clientid",
-		"clientkey", "clientsecret", "cloud", "concurrencymode", "consumerid", "container", "containername", "correlationid",
-		"credentialprovider", "endpoint", "entity", "entraidauthmethods", "httpclient", "id", "label", "logger",
-		"maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps", "metadata", "microsoftentraidauthmethods", "priority",
-		"properties", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl", "rawpayload", "region", "requiresessions",
-		"secretkey", "sessionidletimeout", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue",
-		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "trustanchorarn", "trustprofilearn", "ttl",
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "consumerid", "container", "containername",
+		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
+		"microsoftentraidauthmethods", "publishinitialretryinternalinms", "queue", "queueendpointurl", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"ttl",
+	}, CaseSensitive: []string{
+		"publishInitialRetryInternalInMs",
 	}, Alternatives: map[string][]string{"queueName": {"queue", "storageaccountqueue"}}},
 	{Type: "bindings.azure.signalr", Version: "v1", Title: "Azure SignalR", OnlyInAll: true, Capabilities: []string{
 		"clientNegotiate", "create",
@@ -214,11 +190,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid",
 		"azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid",
-		"clientsecret", "cloud", "container", "containername", "entraidauthmethods", "metadata", "microsoftentraidauthmethods", "priority",
-		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
-		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
-		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
-		"ttlinseconds",
+		"clientsecret", "container", "containername", "entraidauthmethods", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tablename", "tenantid",
 	}},
 	{Type: "bindings.azure.storagequeues", Version: "v1", Title: "Azure Storage Queues", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -228,23 +203,18 @@ var all = []Component{
 		"accountKey", "accountName", "decodeBase64", "direction", "encodeBase64", "initialVisibilityDelay", "pollingInterval", "queueEndpoint",
 		"queueName", "route", "ttl", "visibilityTimeout",
 	}, AlsoRead: []string{
-		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "azureadauthmethods", "azureauthmethods",
-		"azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid",
-		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
-		"certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud", "container", "containername",
-		"credentialprovider", "dequeuecount", "endpoint", "entraidauthmethods", "expirationtime", "httpclient", "insertiontime", "logger",
-		"messageid", "metadata", "microsoftentraidauthmethods", "nextvisibletime", "popreceipt", "priority", "properties", "queryindexname",
-		"queue", "queueendpointurl", "rawpayload", "region", "secretkey", "sessiontoken", "spncertificate", "spncertificatefile",
-		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
-		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
-		"trustanchorarn", "trustprofilearn", "ttlinseconds",
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries",
+		"backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue", "queueendpointurl", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
+		"tenantid", "ttlinseconds",
 	}, Alternatives: map[string][]string{"accountName": {"storageaccount", "storageaccountname"}, "queueName": {"queue", "storageaccountqueue"}}},
 	{Type: "bindings.cron", Version: "v1", Title: "Cron", Required: []string{
 		"schedule",
 	}, Settings: []string{
 		"collapseMissed", "direction", "oncePerApp", "route", "schedule",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.gcp.bucket", Version: "v1", Title: "GCP Storage Bucket", OnlyInAll: true, Capabilities: []string{
 		"bulkGet", "copy", "create", "delete", "get", "list", "move", "rename",
@@ -256,12 +226,9 @@ var all = []Component{
 		"direction", "encodeBase64", "privateKey", "privateKeyID", "projectID", "route", "signTTL", "tokenURI",
 		"type",
 	}, AlsoRead: []string{
-		"accesskey", "assumerolearn", "assumerolesessionname", "auth_provider_x509_cert_url", "auth_uri", "awsaccesskey", "awsregion", "awssecretkey",
-		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
-		"client_email", "client_id", "client_x509_cert_url", "credentialprovider", "endpoint", "httpclient", "key", "logger",
-		"metadata", "name", "priority", "private_key", "private_key_id", "project_id", "properties", "queryindexname",
-		"rawpayload", "region", "secretkey", "sessiontoken", "token_uri", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"auth_provider_x509_cert_url", "auth_uri", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
+		"backoffpolicy", "backoffrandomizationfactor", "client_email", "client_id", "client_x509_cert_url", "private_key", "private_key_id", "project_id",
+		"token_uri",
 	}},
 	{Type: "bindings.gcp.pubsub", Version: "v1", Title: "Google Cloud Pub/Sub", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -269,11 +236,9 @@ var all = []Component{
 		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "direction", "private_key", "private_key_id",
 		"project_id", "route", "subscription", "token_uri", "topic", "type",
 	}, AlsoRead: []string{
-		"accesskey", "assumerolearn", "assumerolesessionname", "authproviderx509certurl", "authuri", "awsaccesskey", "awsregion", "awssecretkey",
-		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
-		"clientemail", "clientid", "clientx509certurl", "credentialprovider", "endpoint", "httpclient", "logger", "metadata",
-		"priority", "privatekey", "privatekeyid", "projectid", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessiontoken", "tokenuri", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"authproviderx509certurl", "authuri", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
+		"backoffpolicy", "backoffrandomizationfactor", "clientemail", "clientid", "clientx509certurl", "privatekey", "privatekeyid", "projectid",
+		"tokenuri",
 	}},
 	{Type: "bindings.http", Version: "v1", Title: "HTTP", Capabilities: []string{
 		"create", "delete", "get", "head", "options", "patch", "post", "put",
@@ -283,8 +248,8 @@ var all = []Component{
 	}, Settings: []string{
 		"MTLSClientCert", "MTLSClientKey", "MTLSRenegotiation", "MTLSRootCA", "direction", "errorIfNot2XX", "maxResponseBodySize", "responseTimeout",
 		"route", "securityToken", "securityTokenHeader", "url",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "status", "statuscode", "ttl", "ttlinseconds",
+	}, CaseSensitive: []string{
+		"errorIfNot2XX",
 	}},
 	{Type: "bindings.kafka", Version: "v1", Title: "Apache Kafka", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -301,15 +266,13 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
 		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
-		"backoffpolicy", "backoffrandomizationfactor", "bulkhandler", "concurrencymode", "config", "credentialprovider", "endpoint", "handler",
-		"httpclient", "isbulksubscribe", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "partitionnumber", "priority",
-		"producerconfig", "properties", "queryindexname", "rawpayload", "region", "requiredacks", "retrymax", "secretkey",
-		"sessionname", "sessiontoken", "subscribeconfig", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "valueschematype",
+		"backoffpolicy", "backoffrandomizationfactor", "endpoint", "maxawaitdurationms", "maxmessagescount", "region", "retrymax", "secretkey",
+		"sessionname", "sessiontoken", "trustanchorarn", "trustprofilearn", "valueschematype",
+	}, CaseSensitive: []string{
+		"publishTopic",
 	}},
 	{Type: "bindings.kubernetes", Version: "v1", Title: "Kubernetes Events", Settings: []string{
 		"direction", "kubeconfigPath", "namespace", "resyncPeriodInSec", "route",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "resyncperiod", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.localstorage", Version: "v1", Title: "Local Storage", Capabilities: []string{
 		"create", "delete", "get", "list",
@@ -317,8 +280,6 @@ var all = []Component{
 		"rootPath",
 	}, Settings: []string{
 		"direction", "fileName", "rootPath", "route",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.mqtt3", Version: "v1", Title: "MQTT v3", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -328,8 +289,7 @@ var all = []Component{
 		"backOffMaxRetries", "caCert", "cleanSession", "clientCert", "clientKey", "consumerID", "direction", "retain",
 		"route", "topic", "url",
 	}, AlsoRead: []string{
-		"clientid", "concurrencymode", "maxawaitdurationms", "maxmessagescount", "priority", "qos", "queryindexname", "rawpayload",
-		"ttl", "ttlinseconds",
+		"clientid", "maxawaitdurationms", "maxmessagescount", "qos",
 	}},
 	{Type: "bindings.mysql", Version: "v1", Title: "MySQL & MariaDB", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
@@ -337,8 +297,6 @@ var all = []Component{
 		"url",
 	}, Settings: []string{
 		"connMaxIdleTime", "connMaxLifetime", "direction", "maxIdleConns", "maxOpenConns", "pemPath", "route", "url",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
@@ -349,10 +307,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
-		"logger", "metadata", "microsoftentraidauthmethods", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "url",
+		"certificatepath", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region", "secretkey",
+		"sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "bindings.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
@@ -363,10 +320,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
-		"logger", "metadata", "microsoftentraidauthmethods", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "url",
+		"certificatepath", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region", "secretkey",
+		"sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "bindings.rabbitmq", Version: "v1", Title: "RabbitMQ", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -376,11 +332,10 @@ var all = []Component{
 		"caCert", "clientCert", "clientKey", "contentType", "deleteWhenUnused", "direction", "durable", "exclusive",
 		"externalSasl", "host", "maxPriority", "prefetchCount", "queueName", "reconnectWaitInSeconds", "route", "ttl",
 	}, AlsoRead: []string{
-		"autoack", "clientname", "concurrency", "concurrencymode", "connectionstring", "consumerid", "correlationid", "deletedwhenunused",
-		"deliverymode", "enabledeadletter", "exchangedeclaremode", "exchangekind", "heartbeat", "hostname", "maxawaitdurationms", "maxlen",
-		"maxlenbytes", "maxmessagescount", "messageid", "password", "priority", "protocol", "publisherconfirm", "publishmessagepropertiestometadata",
-		"queryindexname", "queuedeclaremode", "rawpayload", "reconnectwaitseconds", "requeueinfailure", "routingkey", "saslexternal", "ttlinseconds",
-		"type", "username",
+		"autoack", "clientname", "connectionstring", "consumerid", "correlationid", "deletedwhenunused", "deliverymode", "enabledeadletter",
+		"exchangedeclaremode", "exchangekind", "heartbeat", "hostname", "maxawaitdurationms", "maxlen", "maxlenbytes", "maxmessagescount",
+		"messageid", "password", "protocol", "publisherconfirm", "publishmessagepropertiestometadata", "queuedeclaremode", "reconnectwaitseconds", "requeueinfailure",
+		"saslexternal", "ttlinseconds", "type", "username",
 	}},
 	{Type: "bindings.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"create", "delete", "get", "increment",
@@ -393,11 +348,12 @@ var all = []Component{
 		"sentinelMasterName", "sentinelPassword", "sentinelUsername", "useEntraID", "writeTimeout",
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
-		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
-		"priority", "processingtimeout", "queryindexes", "queryindexname", "queuedepth", "rawpayload", "redeliverinterval", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
-		"ttlinseconds", "useazuread",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "concurrency",
+		"consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "microsoftentraidauthmethods", "processingtimeout", "queryindexes",
+		"queuedepth", "redeliverinterval", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"streamttl", "tenantid", "ttlinseconds", "useazuread",
+	}, CaseSensitive: []string{
+		"maxRetries", "maxRetryBackoff",
 	}},
 	{Type: "bindings.sftp", Version: "v1", Title: "Secure File Transfer Protocol (SFTP)", OnlyInAll: true, Capabilities: []string{
 		"create", "delete", "get", "list",
@@ -406,8 +362,6 @@ var all = []Component{
 	}, Settings: []string{
 		"address", "direction", "fileName", "hostPublicKey", "insecureIgnoreHostKey", "knownHostsFile", "password", "privateKey",
 		"privateKeyPassphrase", "rootPath", "route", "sequentialMode", "username",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.smtp", Version: "v1", Title: "SMTP", Capabilities: []string{
 		"create",
@@ -416,8 +370,6 @@ var all = []Component{
 	}, Settings: []string{
 		"direction", "emailBCC", "emailCC", "emailFrom", "emailTo", "host", "password", "port",
 		"priority", "route", "skipTLSVerify", "subject", "user",
-	}, AlsoRead: []string{
-		"queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.twilio.sendgrid", Version: "v1", Title: "Twilio SendGrid", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -425,17 +377,12 @@ var all = []Component{
 		"apiKey", "direction", "dynamicTemplateData", "dynamicTemplateId", "emailBcc", "emailCc", "emailFrom", "emailFromName",
 		"emailTo", "emailToName", "route", "subject",
 	}, AlsoRead: []string{
-		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval",
-		"backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "endpoint",
-		"httpclient", "logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
 	}},
 	{Type: "bindings.twilio.sms", Version: "v1", Title: "Twilio SMS", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
 		"accountSid", "authToken", "direction", "fromNumber", "route", "timeout", "toNumber",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.zeebe.command", Version: "v1", Title: "Zeebe Command", OnlyInAll: true, Capabilities: []string{
 		"activate-jobs", "cancel-instance", "complete-job", "create-instance", "deploy-process", "deploy-resource", "fail-job", "publish-message",
@@ -446,10 +393,7 @@ var all = []Component{
 		"authorizationServerUrl", "caCertificatePath", "clientConfigPath", "clientId", "clientSecret", "direction", "gatewayAddr", "gatewayKeepAlive",
 		"route", "tokenAudience", "tokenScope", "usePlainTextConnection",
 	}, AlsoRead: []string{
-		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval",
-		"backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "endpoint",
-		"httpclient", "logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
 	}},
 	{Type: "bindings.zeebe.jobworker", Version: "v1", Title: "Zeebe JobWorker", OnlyInAll: true, Required: []string{
 		"gatewayAddr",
@@ -458,29 +402,22 @@ var all = []Component{
 		"fetchVariables", "gatewayAddr", "gatewayKeepAlive", "jobType", "maxJobsActive", "pollInterval", "pollThreshold", "requestTimeout",
 		"retryBackOff", "route", "tokenAudience", "tokenScope", "usePlainTextConnection", "workerName", "workerTimeout",
 	}, AlsoRead: []string{
-		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval",
-		"backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "endpoint",
-		"httpclient", "logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
 	}},
 	{Type: "configuration.azure.appconfig", Version: "v1", Title: "Azure App Configuration", OnlyInAll: true, Settings: []string{
 		"connectionString", "host", "maxRetries", "maxRetryDelay", "requesttimeout", "retryDelay", "subscribePollInterval",
 	}, AlsoRead: []string{
-		"accesskey", "accountkey", "accountname", "app", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
-		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods",
-		"label", "log", "metadata", "metrics", "microsoftentraidauthmethods", "namespace", "priority", "queryindexname",
-		"queue", "queueendpointurl", "queuename", "rawpayload", "rules", "sentinelkey", "spncertificate", "spncertificatefile",
-		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
-		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
-		"ttl", "ttlinseconds",
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "container", "containername", "endpoint", "entraidauthmethods", "label", "microsoftentraidauthmethods",
+		"namespace", "queue", "queueendpointurl", "queuename", "sentinelkey", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
+		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "configuration.kubernetes", Version: "v1", Title: "Kubernetes ConfigMap", Required: []string{
 		"configMapName",
 	}, Settings: []string{
 		"configMapName", "kubeconfigPath", "resyncPeriod",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "configuration.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Required: []string{
 		"table",
@@ -491,11 +428,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
-		"logger", "metadata", "microsoftentraidauthmethods", "noawsiam", "noazuread", "pgnotifychannel", "priority", "properties",
-		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile",
-		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn",
-		"ttl", "ttlinseconds", "url",
+		"certificatepath", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "pgnotifychannel", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "configuration.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Required: []string{
 		"table",
@@ -506,11 +441,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
-		"logger", "metadata", "microsoftentraidauthmethods", "noawsiam", "noazuread", "pgnotifychannel", "priority", "properties",
-		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile",
-		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn",
-		"ttl", "ttlinseconds", "url",
+		"certificatepath", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "pgnotifychannel", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "configuration.redis", Version: "v1", Title: "Redis", Required: []string{
 		"redisHost",
@@ -521,64 +454,55 @@ var all = []Component{
 		"sentinelUsername", "useEntraID", "writeTimeout",
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
-		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
-		"priority", "processingtimeout", "queryindexes", "queryindexname", "queuedepth", "rawpayload", "redeliverinterval", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
-		"ttlinseconds", "useazuread",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "concurrency",
+		"consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "microsoftentraidauthmethods", "processingtimeout", "queryindexes",
+		"queuedepth", "redeliverinterval", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"streamttl", "tenantid", "ttlinseconds", "useazuread",
+	}, CaseSensitive: []string{
+		"maxRetries", "maxRetryBackoff",
 	}},
 	{Type: "conversation.anthropic", Version: "v1", Title: "Anthropic", Settings: []string{
 		"apiType", "cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.aws.bedrock", Version: "v1", Title: "AWS Bedrock", OnlyInAll: true, Settings: []string{
 		"accessKey", "assumeRoleArn", "cacheTTL", "endpoint", "model", "region", "responseCacheTTL", "secretKey",
 		"sessionToken", "trustAnchorArn", "trustProfileArn",
 	}, AlsoRead: []string{
-		"assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "key", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "key",
 	}},
 	{Type: "conversation.deepseek", Version: "v1", Title: "Deepseek", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
-		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
-		"useresponsesapi",
+		"api", "apitype", "apiversion", "useresponsesapi",
 	}},
 	{Type: "conversation.echo", Version: "v1", Title: "Echo", Settings: []string{
 		"cacheTTL", "responseCacheTTL",
 	}, AlsoRead: []string{
-		"endpoint", "key", "model", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"endpoint", "key", "model",
 	}},
 	{Type: "conversation.googleai", Version: "v1", Title: "GoogleAI", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
-		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
-		"useresponsesapi",
+		"api", "apitype", "apiversion", "useresponsesapi",
 	}},
 	{Type: "conversation.huggingface", Version: "v1", Title: "Huggingface", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
-		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
-		"useresponsesapi",
+		"api", "apitype", "apiversion", "useresponsesapi",
 	}},
 	{Type: "conversation.mistral", Version: "v1", Title: "Mistral", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
-		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
-		"useresponsesapi",
+		"api", "apitype", "apiversion", "useresponsesapi",
 	}},
 	{Type: "conversation.ollama", Version: "v1", Title: "Ollama", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
-		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
-		"useresponsesapi",
+		"api", "apitype", "apiversion", "useresponsesapi",
 	}},
 	{Type: "conversation.openai", Version: "v1", Title: "OpenAI", Settings: []string{
 		"api", "apiType", "apiVersion", "cacheTTL", "endpoint", "key", "maxTokens", "model",
 		"reasoningEffort", "responseCacheTTL", "useResponsesAPI",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "crypto.azure.keyvault", Version: "v1", Title: "Azure Key Vault", OnlyInAll: true, Required: []string{
 		"vaultName",
@@ -587,30 +511,27 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
-		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
-		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
-		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
-		"tenantid", "ttl", "ttlinseconds",
+		"clientid", "clientsecret", "container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue",
+		"queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable",
+		"storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "crypto.dapr.jwks", Version: "v1", Title: "JWKS", Required: []string{
 		"jwks",
 	}, Settings: []string{
 		"jwks", "minRefreshInterval", "requestTimeout",
 	}, AlsoRead: []string{
-		"path", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"path",
 	}},
 	{Type: "crypto.dapr.kubernetes.secrets", Version: "v1", Title: "Kubernetes Secrets", Settings: []string{
 		"defaultNamespace", "kubeconfigPath",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "crypto.dapr.localstorage", Version: "v1", Title: "Local Storage", Required: []string{
 		"path",
 	}, Settings: []string{
 		"path",
 	}, AlsoRead: []string{
-		"jwks", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"jwks",
 	}},
 	{Type: "lock.redis", Version: "v1", Title: "Redis Distributed Lock", Required: []string{
 		"redisHost",
@@ -622,54 +543,46 @@ var all = []Component{
 		"writeTimeout",
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
-		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "metadata", "microsoftentraidauthmethods", "priority", "queryindexes",
-		"queryindexname", "queuedepth", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "streamttl", "tenantid", "ttl", "ttlinseconds", "useazuread",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "concurrency",
+		"consumerid", "entraidauthmethods", "maxlenapprox", "microsoftentraidauthmethods", "queryindexes", "queuedepth", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttlinseconds", "useazuread",
+	}, CaseSensitive: []string{
+		"maxRetries", "maxRetryBackoff",
 	}},
 	{Type: "middleware.http.bearer", Version: "v1", Settings: []string{
 		"audience", "issuer", "jwksURL",
 	}, AlsoRead: []string{
-		"clientid", "issuerurl", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"clientid", "issuerurl",
 	}},
 	{Type: "middleware.http.oauth2", Version: "v1", Settings: []string{
 		"authHeaderName", "authURL", "clientID", "clientSecret", "forceHTTPS", "pathFilter", "redirectURL", "scopes",
 		"tokenURL",
 	}, AlsoRead: []string{
-		"authstyle", "endpointparamsquery", "headername", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"authstyle", "endpointparamsquery", "headername",
 	}},
 	{Type: "middleware.http.oauth2clientcredentials", Version: "v1", Settings: []string{
 		"authStyle", "clientID", "clientSecret", "endpointParamsQuery", "headerName", "pathFilter", "scopes", "tokenURL",
 	}, AlsoRead: []string{
-		"authheadername", "authurl", "forcehttps", "priority", "queryindexname", "rawpayload", "redirecturl", "ttl",
-		"ttlinseconds",
+		"authheadername", "authurl", "forcehttps", "redirecturl",
 	}},
 	{Type: "middleware.http.opa", Version: "v1", OnlyInAll: true, Settings: []string{
 		"defaultStatus", "includedHeaders", "readBody", "rego",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.ratelimit", Version: "v1", Settings: []string{
 		"maxRequestsPerSecond",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.routeralias", Version: "v1"},
 	{Type: "middleware.http.routerchecker", Version: "v1", Settings: []string{
 		"rule",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.sentinel", Version: "v1", OnlyInAll: true, Settings: []string{
 		"appName", "circuitBreakerRules", "flowRules", "hotSpotParamRules", "isolationRules", "logDir", "systemRules",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.uppercase", Version: "v1"},
 	{Type: "middleware.http.wasm", Version: "v1", OnlyInAll: true, Settings: []string{
 		"strictSandbox", "url",
 	}, AlsoRead: []string{
-		"guestconfig", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"guestconfig",
 	}},
 	{Type: "pubsub.amqp", Version: "v1", Title: "AMQP 1.0", OnlyInAll: true, Required: []string{
 		"url",
@@ -678,7 +591,7 @@ var all = []Component{
 		"durableMessages", "password", "protectedTopics", "publishingScopes", "queueAddressPrefix", "subscriptionScopes", "topicAddressPrefix", "url",
 		"username",
 	}, AlsoRead: []string{
-		"maxawaitdurationms", "maxmessagescount", "priority", "processmode", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount",
 	}},
 	{Type: "pubsub.aws.snssqs", Version: "v1", Title: "AWS SNS/SQS", OnlyInAll: true, Settings: []string{
 		"accessKey", "accountId", "allowedTopics", "assetsManagementTimeoutSeconds", "concurrencyLimit", "concurrencyMode", "consumerID", "disableDeleteOnRetryLimit",
@@ -688,8 +601,7 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "clientcert", "clientkey",
-		"credentialprovider", "httpclient", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "priority", "processmode",
-		"properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "pubsub.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "concurrencyMode", "connectionString", "consumerID", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHubNamespace", "getAllMessageProperties",
@@ -699,13 +611,11 @@ var all = []Component{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword",
-		"certificatepath", "checkpointfrequencyperpartition", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "consumergroup",
-		"container", "containername", "decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "eventhub", "getblobretrycount",
-		"handler", "maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount", "maxmessagescount", "message-id", "metadata", "microsoftentraidauthmethods",
-		"priority", "processmode", "publicaccesslevel", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload",
-		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
-		"storageaccountcontainer", "storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
-		"topic", "ttl", "ttlinseconds", "x-opt-enqueued-time", "x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
+		"certificatepath", "checkpointfrequencyperpartition", "clientcert", "clientid", "clientkey", "clientsecret", "consumergroup", "container",
+		"containername", "decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "eventhub", "maxawaitdurationms", "maxbulksubawaitdurationms",
+		"maxbulksubcount", "maxmessagescount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "pubsub.azure.servicebus.queues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
@@ -714,12 +624,14 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword",
-		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "container", "containername",
-		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
-		"metadata", "microsoftentraidauthmethods", "priority", "processmode", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl",
-		"queuename", "rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
-		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname",
-		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
+		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "container", "containername", "endpoint",
+		"entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps", "microsoftentraidauthmethods",
+		"publishinitialretryinternalinms", "queue", "queueendpointurl", "queuename", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"ttl", "ttlinseconds",
+	}, CaseSensitive: []string{
+		"publishInitialRetryInternalInMs",
 	}},
 	{Type: "pubsub.azure.servicebus.topics", Version: "v1", Title: "Azure Service Bus Topics", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
@@ -728,12 +640,14 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword",
-		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "container", "containername",
-		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
-		"metadata", "microsoftentraidauthmethods", "priority", "processmode", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl",
-		"queuename", "rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
-		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname",
-		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
+		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "container", "containername", "endpoint",
+		"entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps", "microsoftentraidauthmethods",
+		"publishinitialretryinternalinms", "queue", "queueendpointurl", "queuename", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"ttl", "ttlinseconds",
+	}, CaseSensitive: []string{
+		"publishInitialRetryInternalInMs",
 	}},
 	{Type: "pubsub.gcp.pubsub", Version: "v1", Title: "GCP Pub/Sub", OnlyInAll: true, Settings: []string{
 		"ackDeadline", "allowedTopics", "authProviderX509CertUrl", "authURI", "clientEmail", "clientID", "clientX509CertUrl", "concurrencyMode",
@@ -741,14 +655,12 @@ var all = []Component{
 		"maxDeliveryAttempts", "maxOutstandingBytes", "maxOutstandingMessages", "maxReconnectionAttempts", "orderingKey", "privateKey", "privateKeyID", "projectID",
 		"protectedTopics", "publishingScopes", "subscriptionScopes", "tokenURI", "type",
 	}, AlsoRead: []string{
-		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "processmode", "queryindexname",
-		"rawpayload", "ttl", "ttlinseconds",
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount",
 	}},
 	{Type: "pubsub.in-memory", Version: "v1", Title: "In-memory", Settings: []string{
 		"allowedTopics", "concurrencyMode", "consumerID", "protectedTopics", "publishingScopes", "subscriptionScopes",
 	}, AlsoRead: []string{
-		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload",
-		"ttl", "ttlinseconds",
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount",
 	}},
 	{Type: "pubsub.jetstream", Version: "v1", Title: "JetStream", Settings: []string{
 		"ackPolicy", "ackWait", "allowedTopics", "apiPrefix", "backOff", "concurrency", "concurrencyMode", "consumerID",
@@ -757,8 +669,7 @@ var all = []Component{
 		"seedKey", "startSequence", "startTime", "streamName", "subscriptionScopes", "tls_client_cert", "tls_client_key", "token",
 	}, AlsoRead: []string{
 		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
-		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload",
-		"ttl", "ttlinseconds",
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount",
 	}},
 	{Type: "pubsub.kafka", Version: "v1", Title: "Apache Kafka", OnlyInAll: true, Required: []string{
 		"brokers",
@@ -774,16 +685,14 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
 		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
-		"backoffpolicy", "backoffrandomizationfactor", "bulkhandler", "config", "credentialprovider", "endpoint", "handler", "httpclient",
-		"isbulksubscribe", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "partitionnumber", "priority", "producerconfig",
-		"properties", "publishtopic", "queryindexname", "rawpayload", "region", "requiredacks", "retrymax", "secretkey",
-		"sessionname", "sessiontoken", "subscribeconfig", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "valueschematype",
+		"backoffpolicy", "backoffrandomizationfactor", "endpoint", "maxawaitdurationms", "maxmessagescount", "region", "retrymax", "secretkey",
+		"sessionname", "sessiontoken", "trustanchorarn", "trustprofilearn", "valueschematype",
 	}},
 	{Type: "pubsub.mqtt3", Version: "v1", Title: "MQTT3", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "caCert", "cleanSession", "clientCert", "clientID", "clientKey", "concurrencyMode", "consumerID",
 		"protectedTopics", "publishingScopes", "qos", "retain", "subscriptionScopes", "url",
 	}, AlsoRead: []string{
-		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "topic", "ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount",
 	}},
 	{Type: "pubsub.pulsar", Version: "v1", Title: "Apache Pulsar", OnlyInAll: true, Required: []string{
 		"host",
@@ -796,8 +705,7 @@ var all = []Component{
 		"token",
 	}, AlsoRead: []string{
 		"<topic-name>.protoschema", "audiences", "cacert", "capem", "clientcert", "clientid", "clientkey", "clientsecret",
-		"logger", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "scopes", "tokenurl",
-		"ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount", "scopes", "tokenurl",
 	}},
 	{Type: "pubsub.rabbitmq", Version: "v1", Title: "RabbitMQ", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoAck", "caCert", "clientCert", "clientKey", "clientName", "concurrency", "concurrencyMode",
@@ -807,8 +715,7 @@ var all = []Component{
 		"ttlInSeconds", "username",
 	}, AlsoRead: []string{
 		"contenttype", "correlationid", "deletewhenunused", "exclusive", "externalsasl", "host", "maxawaitdurationms", "maxmessagescount",
-		"maxpriority", "messageid", "metadata.contenttype", "metadata.correlationid", "metadata.messageid", "metadata.type", "priority", "queryindexname",
-		"queuename", "rawpayload", "reconnectwaitinseconds", "routingkey", "ttl", "type",
+		"maxpriority", "messageid", "queuename", "reconnectwaitinseconds", "ttl", "type",
 	}},
 	{Type: "pubsub.redis", Version: "v1", Title: "Redis", Required: []string{
 		"redisHost",
@@ -821,9 +728,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
-		"cloud", "entraidauthmethods", "maxawaitdurationms", "maxmessagescount", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
-		"priority", "queryindexes", "queryindexname", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
-		"spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds", "useazuread",
+		"entraidauthmethods", "maxawaitdurationms", "maxmessagescount", "maxretries", "maxretrybackoff", "microsoftentraidauthmethods", "queryindexes", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "ttlinseconds", "useazuread",
+	}, CaseSensitive: []string{
+		"maxRetries", "maxRetryBackoff",
 	}},
 	{Type: "pubsub.solace.amqp", Version: "v1", Title: "Solace-AMQP", OnlyInAll: true, Required: []string{
 		"url",
@@ -831,44 +739,43 @@ var all = []Component{
 		"allowedTopics", "anonymous", "caCert", "clientCert", "clientKey", "concurrencyMode", "consumerID", "password",
 		"protectedTopics", "publishingScopes", "subscriptionScopes", "url", "username",
 	}, AlsoRead: []string{
-		"maxawaitdurationms", "maxmessagescount", "priority", "processmode", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount",
 	}},
 	{Type: "search.in-memory", Version: "v1", Settings: []string{
 		"indexingDelay", "matchingStrategy", "timeout",
 	}, AlsoRead: []string{
-		"connectionstring", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"connectionstring",
 	}},
 	{Type: "search.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
 		"apiKey", "host", "timeout",
 	}, AlsoRead: []string{
-		"embedders", "filterable", "filterableattributes", "localized", "localizedattributes", "pagination", "priority", "queryindexname",
-		"rawpayload", "searchable", "searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
+		"filterable", "filterableattributes", "localized", "localizedattributes", "searchable", "searchableattributes", "sortable", "sortableattributes",
 	}},
 	{Type: "search.postgresql", Version: "v1", OnlyInAll: true, Settings: []string{
 		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "host", "hostaddr", "maxConns",
 		"password", "port", "queryExecMode", "sslRootCert", "tablePrefix", "timeout", "useAWSIAM", "useAzureAD",
 		"user",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region", "secretkey",
+		"sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "search.sqlite", Version: "v1", Settings: []string{
 		"connectionString", "timeout",
 	}, AlsoRead: []string{
-		"indexingdelay", "matchingstrategy", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"indexingdelay", "matchingstrategy",
 	}},
 	{Type: "secretstores.aws.parameterstore", Version: "v1", Title: "AWS SSM Parameter Store", OnlyInAll: true, Settings: []string{
 		"accessKey", "prefix", "region", "secretKey", "sessionToken",
 	}, AlsoRead: []string{
-		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "endpoint", "httpclient",
-		"logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn",
-		"ttl", "ttlinseconds", "version_id",
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "endpoint", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "secretstores.aws.secretmanager", Version: "v1", Title: "AWS Secrets manager", OnlyInAll: true, Settings: []string{
 		"accessKey", "endpoint", "multipleKeyValuesPerSecret", "region", "secretKey", "sessionToken",
 	}, AlsoRead: []string{
-		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds", "version_id",
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "secretstores.azure.keyvault", Version: "v1", Title: "Azure Key Vault", OnlyInAll: true, Required: []string{
 		"vaultName",
@@ -877,41 +784,32 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
-		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "maxresults",
-		"metadata", "microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload",
-		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
-		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
-		"tablename", "tenantid", "ttl", "ttlinseconds", "version_id",
+		"clientid", "clientsecret", "container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue",
+		"queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable",
+		"storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "secretstores.gcp.secretmanager", Version: "v1", Title: "GCP Secret Manager", OnlyInAll: true, Settings: []string{
 		"authProviderX509CertURL", "authURI", "clientEmail", "clientID", "clientX509CertURL", "privateKey", "privateKeyID", "projectID",
 		"tokenURI", "type",
 	}, AlsoRead: []string{
-		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "priority", "private_key", "private_key_id",
-		"project_id", "queryindexname", "rawpayload", "token_uri", "ttl", "ttlinseconds", "version_id",
+		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "private_key", "private_key_id", "project_id",
+		"token_uri",
 	}},
 	{Type: "secretstores.hashicorp.vault", Version: "v1", Title: "Hashicorp Vault", OnlyInAll: true, Settings: []string{
 		"caCert", "caPath", "caPem", "enginePath", "skipVerify", "tlsServerName", "vaultAddr", "vaultAuthMethod",
 		"vaultKVPrefix", "vaultKVUsePrefix", "vaultKubernetesMountPath", "vaultKubernetesRole", "vaultServiceAccountTokenPath", "vaultToken", "vaultTokenMountPath", "vaultValueType",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.kubernetes", Version: "v1", Title: "Kubernetes", Settings: []string{
 		"defaultNamespace",
-	}, AlsoRead: []string{
-		"kubeconfigpath", "namespace", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "secretstores.local.env", Version: "v1", Title: "Local environment variables", Settings: []string{
 		"prefix",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "secretstores.local.file", Version: "v1", Title: "Local File Secret Store", Required: []string{
 		"secretsFile",
 	}, Settings: []string{
 		"multiValued", "nestedSeparator", "optional", "secretsFile",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.aws.dynamodb", Version: "v1", Title: "AWS DynamoDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL",
@@ -922,9 +820,7 @@ var all = []Component{
 		"outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "partitionKey", "primaryEncryptionKey", "region", "secondaryEncryptionKey", "secretKey",
 		"sessionToken", "table", "ttlAttributeName",
 	}, AlsoRead: []string{
-		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
-		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
-		"ttlinseconds",
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "state.azure.blobstorage", Version: "v1", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"ETAG",
@@ -937,11 +833,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
 		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
-		"cloud", "container", "decodebase64", "entraidauthmethods", "getblobretrycount", "metadata", "microsoftentraidauthmethods", "priority",
-		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
-		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
-		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
-		"ttlinseconds",
+		"container", "decodebase64", "entraidauthmethods", "getblobretrycount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tablename", "tenantid",
 	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "state.azure.blobstorage", Version: "v2", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"ETAG",
@@ -953,11 +848,10 @@ var all = []Component{
 		"primaryEncryptionKey", "publicAccessLevel", "retryCount", "secondaryEncryptionKey", "tenantId",
 	}, AlsoRead: []string{
 		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
-		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientsecret", "cloud",
-		"container", "decodebase64", "entraidauthmethods", "getblobretrycount", "metadata", "microsoftentraidauthmethods", "priority", "queryindexname",
-		"queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
-		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname",
-		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "ttl", "ttlinseconds",
+		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientsecret", "container",
+		"decodebase64", "entraidauthmethods", "getblobretrycount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
 	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "state.azure.cosmosdb", Version: "v1", Title: "Azure Cosmos DB (SQL API)", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -969,11 +863,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
-		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
-		"microsoftentraidauthmethods", "partitionkey", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload",
-		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
-		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
-		"tablename", "tenantid", "ttl", "ttlinseconds",
+		"clientid", "clientsecret", "container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue",
+		"queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable",
+		"storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "state.azure.tablestorage", Version: "v1", Title: "Azure Table Storage", OnlyInAll: true, Capabilities: []string{
 		"ETAG",
@@ -986,11 +879,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
 		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
-		"cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata", "microsoftentraidauthmethods", "priority",
-		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
-		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
-		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tenantid", "ttl", "ttlinseconds",
-		"value",
+		"container", "containername", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tenantid",
 	}, Alternatives: map[string][]string{"accountName": {"storageaccount", "storageaccountname"}, "tableName": {"storageaccounttable", "table"}}},
 	{Type: "state.cassandra", Version: "v1", Title: "Apache Cassandra", OnlyInAll: true, Capabilities: []string{
 		"TTL",
@@ -1000,8 +892,6 @@ var all = []Component{
 		"actorStateStore", "consistency", "enableHostVerification", "encryptActorState", "hosts", "keyPrefix", "keyspace", "oldEncryptionKeys",
 		"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "password", "port", "primaryEncryptionKey",
 		"protoVersion", "replicationFactor", "secondaryEncryptionKey", "table", "username",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.cloudflare.workerskv", Version: "v1", Title: "Cloudflare Workers KV", OnlyInAll: true, Capabilities: []string{
 		"TTL",
@@ -1012,8 +902,7 @@ var all = []Component{
 		"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "timeoutInSeconds",
 		"workerName", "workerUrl",
 	}, AlsoRead: []string{
-		"bindings", "compatibility_date", "compatibilitydate", "main", "main_module", "priority", "queryindexname", "rawpayload",
-		"ttl", "ttlinseconds", "usage_model", "usagemodel",
+		"compatibilitydate", "main", "usagemodel",
 	}},
 	{Type: "state.cockroachdb", Version: "v1", Title: "CockroachDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1025,12 +914,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
-		"enableawsiam", "enableazuread", "endpoint", "ensuremetadatatable", "entraidauthmethods", "etagcolumn", "expiredatevalue", "getversionquery",
-		"httpclient", "logger", "metadata", "microsoftentraidauthmethods", "migratefn", "migrations", "priority", "properties",
-		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "setqueryfn", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "statetablename", "tenantid", "timeoutinseconds",
-		"trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery", "url",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "state.etcd", Version: "v1", Title: "etcd", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1040,8 +926,6 @@ var all = []Component{
 		"actorStateStore", "ca", "cert", "encryptActorState", "endpoints", "key", "keyPrefix", "keyPrefixPath",
 		"maxTxnOps", "oldEncryptionKeys", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey",
 		"secondaryEncryptionKey", "tlsEnable",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.etcd", Version: "v2", Title: "etcd", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1051,32 +935,24 @@ var all = []Component{
 		"actorStateStore", "ca", "cert", "encryptActorState", "endpoints", "key", "keyPrefix", "keyPrefixPath",
 		"maxTxnOps", "oldEncryptionKeys", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey",
 		"secondaryEncryptionKey", "tlsEnable",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.gcp.firestore", Version: "v1", Title: "GCP Firestore", OnlyInAll: true, Settings: []string{
 		"actorStateStore", "auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "connectionEndpoint", "encryptActorState",
 		"endpoint", "entity_kind", "keyPrefix", "noIndex", "oldEncryptionKeys", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub",
 		"outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "private_key", "private_key_id", "project_id", "secondaryEncryptionKey", "token_uri",
 		"type",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.in-memory", Version: "v1", Title: "In-memory", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
 	}, Settings: []string{
 		"actorStateStore", "encryptActorState", "keyPrefix", "oldEncryptionKeys", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.jetstream", Version: "v1", Title: "JetStream KV", Required: []string{
 		"natsURL", "bucket",
 	}, Settings: []string{
 		"actorStateStore", "bucket", "encryptActorState", "jwt", "keyPrefix", "name", "natsURL", "oldEncryptionKeys",
 		"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "seedKey",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.memcached", Version: "v1", Title: "Memcached", OnlyInAll: true, Capabilities: []string{
 		"TTL",
@@ -1085,8 +961,6 @@ var all = []Component{
 	}, Settings: []string{
 		"actorStateStore", "encryptActorState", "hosts", "keyPrefix", "maxIdleConnections", "oldEncryptionKeys", "outboxDiscardWhenMissingState", "outboxInternalTopic",
 		"outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "timeout",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.mongodb", Version: "v1", Title: "MongoDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1094,8 +968,6 @@ var all = []Component{
 		"actorStateStore", "collectionName", "connectionString", "databaseName", "encryptActorState", "host", "keyPrefix", "oldEncryptionKeys",
 		"operationTimeout", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "params", "password",
 		"primaryEncryptionKey", "readconcern", "secondaryEncryptionKey", "server", "username", "writeconcern",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.mysql", Version: "v1", Title: "MySQL & MariaDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1104,8 +976,7 @@ var all = []Component{
 		"outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "pemPath", "primaryEncryptionKey", "schemaName", "secondaryEncryptionKey",
 		"tableName", "timeoutInSeconds",
 	}, AlsoRead: []string{
-		"db", "deleteexpiredvaluesquery", "ensuremetadatatable", "getversionquery", "logger", "migrations", "priority", "queryindexname",
-		"rawpayload", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery",
+		"deleteexpiredvaluesquery", "getversionquery",
 	}},
 	{Type: "state.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1117,12 +988,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
-		"enableawsiam", "enableazuread", "endpoint", "ensuremetadatatable", "entraidauthmethods", "etagcolumn", "expiredatevalue", "getversionquery",
-		"httpclient", "logger", "metadata", "microsoftentraidauthmethods", "migratefn", "migrations", "priority", "properties",
-		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "setqueryfn", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "statetablename", "tenantid", "timeoutinseconds",
-		"trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery", "url",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "state.postgres", Version: "v2", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1134,12 +1002,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
-		"endpoint", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "httpclient", "logger", "metadata", "microsoftentraidauthmethods",
-		"migrations", "noawsiam", "noazuread", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region",
 		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery",
-		"updateversionquery", "url",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "state.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1151,12 +1016,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
-		"enableawsiam", "enableazuread", "endpoint", "ensuremetadatatable", "entraidauthmethods", "etagcolumn", "expiredatevalue", "getversionquery",
-		"httpclient", "logger", "metadata", "microsoftentraidauthmethods", "migratefn", "migrations", "priority", "properties",
-		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "setqueryfn", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "statetablename", "tenantid", "timeoutinseconds",
-		"trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery", "url",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "state.postgresql", Version: "v2", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1168,12 +1030,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
 		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
-		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
-		"endpoint", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "httpclient", "logger", "metadata", "microsoftentraidauthmethods",
-		"migrations", "noawsiam", "noazuread", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region",
 		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery",
-		"updateversionquery", "url",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "state.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1188,11 +1047,11 @@ var all = []Component{
 		"useEntraID", "writeTimeout",
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
-		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrency", "consumerid", "contenttype", "daprfirstversion", "daprindexed", "entraidauthmethods", "maxlenapprox", "maxretries",
-		"maxretrybackoff", "metadata", "microsoftentraidauthmethods", "priority", "queryindexname", "queuedepth", "rawpayload", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
-		"useazuread",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "concurrency",
+		"consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "microsoftentraidauthmethods", "queuedepth", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "useazuread",
+	}, CaseSensitive: []string{
+		"maxRetries", "maxRetryBackoff",
 	}},
 	{Type: "state.sqlite", Version: "v1", Title: "SQLite", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1201,9 +1060,7 @@ var all = []Component{
 		"oldEncryptionKeys", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey",
 		"tableName", "timeout",
 	}, AlsoRead: []string{
-		"cleanupintervalinseconds", "dapretagseed", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "getversionquery", "logger", "migrations",
-		"priority", "queryindexname", "rawpayload", "statetablename", "timeoutinseconds", "ttl", "ttlinseconds", "updatelastcleanupquery",
-		"updateversionquery", "url",
+		"cleanupintervalinseconds", "deleteexpiredvaluesquery", "getversionquery", "statetablename", "timeoutinseconds", "url",
 	}},
 	{Type: "state.sqlserver", Version: "v1", Title: "SQL Server", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1214,10 +1071,8 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret",
-		"cloud", "database", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "logger",
-		"metadata", "microsoftentraidauthmethods", "migrations", "priority", "queryindexname", "rawpayload", "schema", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds",
-		"updatelastcleanupquery", "updateversionquery", "url",
+		"database", "deleteexpiredvaluesquery", "entraidauthmethods", "getversionquery", "microsoftentraidauthmethods", "schema", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "url",
 	}},
 	{Type: "state.sqlserver", Version: "v2", Title: "SQL Server", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1228,33 +1083,30 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret",
-		"cloud", "database", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "logger",
-		"metadata", "microsoftentraidauthmethods", "migrations", "priority", "queryindexname", "rawpayload", "schema", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds",
-		"updatelastcleanupquery", "updateversionquery", "url",
+		"database", "deleteexpiredvaluesquery", "entraidauthmethods", "getversionquery", "microsoftentraidauthmethods", "schema", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "url",
 	}},
 	{Type: "vector.in-memory", Version: "v1", Settings: []string{
 		"indexingDelay", "maxMemory",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "vector.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
 		"apiKey", "host", "timeout",
 	}, AlsoRead: []string{
-		"embedders", "filterable", "filterableattributes", "localized", "localizedattributes", "pagination", "priority", "queryindexname",
-		"rawpayload", "searchable", "searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
+		"filterable", "filterableattributes", "localized", "localizedattributes", "searchable", "searchableattributes", "sortable", "sortableattributes",
 	}},
 	{Type: "vector.postgresql", Version: "v1", OnlyInAll: true, Settings: []string{
 		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "efSearch", "host", "hostaddr",
 		"index", "maxConns", "password", "port", "queryExecMode", "sslRootCert", "tablePrefix", "timeout",
 		"useAWSIAM", "useAzureAD", "user",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "endpoint", "entraidauthmethods", "microsoftentraidauthmethods", "region", "secretkey",
+		"sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "url",
 	}},
 	{Type: "vector.sqlite", Version: "v1", Settings: []string{
 		"connectionString", "maxMemory", "timeout",
-	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 }
 

@@ -11,12 +11,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dapr/components-contrib/bindings"
 	contribstate "github.com/dapr/components-contrib/state"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
@@ -48,6 +50,7 @@ func TestCatalog(t *testing.T) {
 	documented := documented(t, code.library)
 	var all []catalog.Component
 	for _, r := range components.Registries {
+		ofBlock := reflect.ValueOf(r).Elem().FieldByName("Settings").Interface().([]string)
 		for _, name := range r.Types() {
 			typ, version, _ := strings.Cut(name, "/")
 			spec := component.Spec{Type: typ, Version: version}
@@ -70,7 +73,20 @@ func TestCatalog(t *testing.T) {
 			category, _, _ := strings.Cut(typ, ".")
 			notInLibrary := typ == "middleware.http.uppercase" || slices.Contains([]string{"binarystore", "search", "vector"}, category)
 			require.True(t, about.Package != "" || notInLibrary, "the library does not document %s: add it to libraryName", typ)
-			about.addOtherNames(&c, code.settings(t, driver, cmp.Or(about.Package, driver)))
+			running := []string{driver}
+			if slices.Contains(readByLibrary, typ) {
+				running = append(running, about.Package)
+			}
+			mentioned := code.mentions(t, running...)
+			readers := []string{driver, cmp.Or(about.Package, driver)}
+			if typ == "bindings.mysql" { // its package also has the driver for PostgreSQL
+				readers = readers[1:]
+			}
+			about.addOtherNames(&c, code.settings(t, readers...), mentioned)
+			c.CaseSensitive = slices.DeleteFunc(code.caseSensitive(t, running...), func(name string) bool {
+				return !c.Reads(name) || slices.Contains(inAnyCase, name)
+			})
+			checkAllAreRead(t, c, ofBlock, mentioned)
 			all = append(all, c)
 		}
 	}
@@ -90,6 +106,7 @@ func TestCatalog(t *testing.T) {
 		list(&b, "Required", c.Required)
 		list(&b, "Settings", c.Settings)
 		list(&b, "AlsoRead", c.AlsoRead)
+		list(&b, "CaseSensitive", c.CaseSensitive)
 		if c.Alternatives != nil {
 			fmt.Fprintf(&b, ", Alternatives: %s", strings.ReplaceAll(fmt.Sprintf("%#v", c.Alternatives), ":[]string", ":"))
 		}
@@ -108,6 +125,17 @@ func TestCatalog(t *testing.T) {
 	got, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got), "run go test ./pkg/runtime/components/all -update")
+}
+
+// checkAllAreRead fails for a setting that is nowhere in the code of the driver or its block, and has no warning.
+func checkAllAreRead(t *testing.T, c catalog.Component, ofBlock []string, mentioned func(string) bool) {
+	t.Helper()
+	explained := slices.Clone(ofBlock)
+	for _, warning := range c.WithoutEffect() {
+		explained = append(explained, warning.Setting)
+	}
+	unread := slices.DeleteFunc(without(c.Settings, explained), mentioned)
+	assert.Empty(t, unread, "%s: read these settings, or add them to pkg/catalog/noeffecttable.go", c.Type)
 }
 
 // withoutDriver returns the documented types that are not among the known ones, under any name.
@@ -177,6 +205,23 @@ var notRequired = strings.Fields(`accessKey consumerID deliverPolicy emailFrom e
 	partitionKey publishTopic scope storageAccountName storageContainerName subject subscriberEndpoint toNumber topic topicEndpoint
 	vaultToken vaultTokenMountPath`)
 
+// notSettings are names that look like settings in the code of these types, but belong to requests, to stored data or to
+// another driver of the package.
+var notSettings = map[string]string{
+	"*.azure.eventhubs":          "getBlobRetryCount",
+	"*.kafka":                    "partitionNumber",
+	"*.rabbitmq":                 "routingKey",
+	"bindings.*":                 "concurrencyMode",
+	"bindings.gcp.bucket":        "name",
+	"pubsub.*":                   "processMode publishTopic rawPayload topic",
+	"secretstores.*":             "maxresults namespace version_id",
+	"state.*":                    "contentType daprETagSeed daprFirstVersion daprIndexed partitionKey ttl ttlInSeconds value",
+	"state.cloudflare.workerskv": "compatibility_date main_module usage_model",
+}
+
+// inAnyCase are settings that the library looks up in one case, and that our drivers read in any.
+var inAnyCase = []string{"concurrencyMode", "redeliverInterval", "topic"}
+
 // libraryName returns the name under which the library documents a type.
 func libraryName(typ string) string {
 	return cmp.Or(map[string]string{
@@ -209,8 +254,9 @@ func (a about) addTo(c *catalog.Component) {
 	slices.Sort(c.Settings)
 }
 
-// addOtherNames adds the names that are not among the settings yet. inCode has a list for each setting.
-func (a about) addOtherNames(c *catalog.Component, inCode [][]string) {
+// addOtherNames adds the names that are not among the settings yet. inCode has a list for each setting, also
+// of the library's driver. If ours replaces that driver, only the names that are mentioned in our code count.
+func (a about) addOtherNames(c *catalog.Component, inCode [][]string, mentioned func(string) bool) {
 	if len(c.Settings) == 0 { // every name is accepted
 		return
 	}
@@ -225,7 +271,12 @@ func (a about) addOtherNames(c *catalog.Component, inCode [][]string) {
 			names = append(names, s.Name)
 		}
 	}
-	c.AlsoRead = without(names, c.Settings)
+	c.AlsoRead = slices.DeleteFunc(without(names, c.Settings), func(name string) bool { return !mentioned(name) })
+	for pattern, others := range notSettings {
+		if c.Matches(pattern) {
+			c.AlsoRead = without(c.AlsoRead, strings.Fields(others))
+		}
+	}
 	for _, required := range c.Required {
 		var others []string
 		for _, group := range inCode {

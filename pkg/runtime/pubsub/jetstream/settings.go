@@ -70,7 +70,7 @@ func decode(properties map[string]string) (s settings, err error) {
 	case !known:
 		err = fmt.Errorf("deliverPolicy is %q: use all, last, new, sequence or time", s.DeliverPolicy)
 	default:
-		_, err = contrib.Concurrency(properties)
+		_, err = contrib.Concurrency(map[string]string{contrib.ConcurrencyKey: pubsub.Setting(properties, contrib.ConcurrencyKey)})
 	}
 	return s, err
 }
