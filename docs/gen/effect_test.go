@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -56,8 +57,8 @@ func TestNoEffectMatchesWarningsOfSidecar(t *testing.T) {
 	require.NoError(t, err, log.text.String())
 
 	var warnings []string
-	for _, m := range regexp.MustCompile(`Configuration: (\S+) has no effect yet`).FindAllStringSubmatch(log.text.String(), -1) {
-		warnings = append(warnings, "Configuration."+m[1])
+	for _, m := range regexp.MustCompile(`(spec\S+): has no effect yet`).FindAllStringSubmatch(log.text.String(), -1) {
+		warnings = append(warnings, "Configuration."+strings.ReplaceAll(m[1], "[0]", "[]"))
 	}
 	require.ElementsMatch(t, noEffect, warnings, log.text.String())
 }

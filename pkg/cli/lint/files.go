@@ -2,6 +2,7 @@ package lint
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -159,8 +160,10 @@ func (c *checker) readRunFile(f *file) {
 	}
 	c.result.Mistakes = append(c.result.Mistakes, run.Warnings...)
 	for _, app := range run.Apps {
-		c.apps = append(c.apps, app.AppID)
-		use := use{app: app.AppID, dir: app.ComponentDir(), inProject: run.ProjectDir != ""}
+		use := use{
+			app: app.AppID, dir: app.ComponentDir(), inProject: run.ProjectDir != "",
+			protocol: cmp.Or(app.AppProtocol, "http"), noPort: app.AppPort <= 0 && !app.FreeAppPort,
+		}
 		for _, directory := range app.ResourcesPaths {
 			use.dirs = append(use.dirs, realPath(directory))
 			if directory = short(directory); !slices.Contains(c.resourcesPaths, directory) {

@@ -47,7 +47,7 @@ func TestLifecycleEvents(t *testing.T) {
 				files["r/s.yaml"] = "apiVersion: dapr.io/v2alpha1\nkind: Subscription\nmetadata: {name: s}\nspec:\n  pubsubname: bus\n  topic: flows\n  routes: {rules: [" + tt.rules + "]}\nscopes: [" + scopes + "]\n"
 			}
 			if !tt.noRunFile {
-				files["dapr.yaml"] = "version: 1\ncommon: {resourcesPaths: [r]}\napps:\n- {appID: shop, appDirPath: ., configFilePath: c.yaml, command: [a]}\n- {appID: mail, appDirPath: ., command: [a]}\n"
+				files["dapr.yaml"] = "version: 1\ncommon: {resourcesPaths: [r]}\napps:\n- {appID: shop, appPort: 0, appDirPath: ., configFilePath: c.yaml, command: [a]}\n- {appID: mail, appDirPath: ., command: [a]}\n"
 			}
 			got := check(t, files)
 			if tt.want == "" {

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/resourcecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -65,7 +65,7 @@ func checkAll(env, paths []string, home string, allForCluster bool) (*Result, er
 	for _, r := range c.resources {
 		c.checkResource(r)
 	}
-	c.result.Mistakes = append(c.result.Mistakes, resource.CheckPolicyNames(resource.Select[*resource.Resiliency](c.resources))...)
+	c.result.Mistakes = append(c.result.Mistakes, resourcecheck.Check(c.project())...)
 	slices.SortStableFunc(c.result.Mistakes, func(a, b *resource.Error) int {
 		if by := strings.Compare(a.File, b.File); by != 0 {
 			return by
@@ -97,7 +97,6 @@ type checker struct {
 	realPaths map[string]string
 
 	// These come from the run files.
-	apps           []string
 	uses           []use
 	resourcesPaths []string
 
@@ -117,6 +116,24 @@ type use struct {
 	dirs      []string
 	// config is the real path of the Configuration, or empty.
 	config string
+	// protocol is that of the app's port.
+	protocol string
+	noPort   bool
+}
+
+// project returns what the checks need that lint shares with the sidecar. Those of this package need the files.
+func (c *checker) project() resourcecheck.Project {
+	p := resourcecheck.Project{Resources: c.resources, ForCluster: c.forCluster}
+	for _, u := range c.uses {
+		loads := func(h *resource.Header) bool {
+			if h.Kind == resource.KindConfiguration {
+				return u.config == realPath(h.Source.File)
+			}
+			return c.loads(u, h)
+		}
+		p.Apps = append(p.Apps, &resourcecheck.App{ID: u.app, Loads: loads, HasPaths: len(u.dirs) > 0, Protocol: u.protocol, NoPort: u.noPort})
+	}
+	return p
 }
 
 // loads reports whether the app loads the resource.
@@ -159,23 +176,13 @@ func (c *checker) checkResource(r resource.Resource) {
 			break
 		}
 	}
-	c.checkReferences(r)
 	switch r := r.(type) {
 	case *resource.Component:
 		c.checkComponent(r)
-	case *resource.Subscription:
-		c.checkSubscription(r)
 	case *resource.MCPServer:
 		c.checkMCPServer(r)
 	case *resource.Configuration:
-		c.checkPipeline(h, "spec.httpPipeline", r.Spec.HTTPPipeline)
-		c.checkPipeline(h, "spec.appHttpPipeline", r.Spec.AppHTTPPipeline)
-		c.checkResolver(h, r.Spec.NameResolution.Component)
 		c.checkResolverPaths(r)
-		c.checkLifecycleEvents(r)
-		c.checkKeys(r)
-		c.checkRates(r)
-		c.checkFailures(r)
 	}
 }
 
@@ -197,31 +204,6 @@ func markMisplacedScopes(h *resource.Header) {
 	}
 }
 
-func (c *checker) checkResolver(h *resource.Header, name string) {
-	known := valuecheck.ResolverNames()
-	isVariable := strings.Contains(name, "$") // the sidecar's environment may set it
-	if name != "" && !isVariable && !slices.Contains(known, strings.ToLower(name)) {
-		c.problem(h, "spec.nameResolution.component", "no name resolution %q; use one of %s", name, strings.Join(known, ", "))
-	}
-}
-
-// checkPipeline checks that the handlers of a pipeline are middleware components.
-func (c *checker) checkPipeline(h *resource.Header, pipeline string, p resource.Pipeline) {
-	for i, handler := range p.Handlers {
-		field := fmt.Sprintf("%s.handlers[%d]", pipeline, i)
-		if catalog.Find(handler.Type, handler.Version) == nil {
-			c.problem(h, field+".type", "%v", catalog.Unknown(handler.Type, handler.Version))
-			continue
-		}
-		if !slices.ContainsFunc(c.byName[handler.Name], func(r resource.Resource) bool {
-			m, ok := r.(*resource.Component)
-			return ok && strings.EqualFold(m.Spec.Type, handler.Type)
-		}) {
-			c.warning(h, field+".name", "no file has a component %q of the type %s", handler.Name, handler.Type)
-		}
-	}
-}
-
 // sameName reports whether an app could see two resources with the same name.
 func (c *checker) sameName(a, b *resource.Header) bool {
 	oneYields := defaults.IsFile(a.Source.File) || defaults.IsFile(b.Source.File)
@@ -231,17 +213,10 @@ func (c *checker) sameName(a, b *resource.Header) bool {
 }
 
 func (c *checker) checkComponent(component *resource.Component) {
-	if mistake := catalog.CheckType(component); mistake != nil {
-		mistake.Harmless = mistake.Harmless || component.Spec.IgnoreErrors
-		c.result.Mistakes = append(c.result.Mistakes, mistake)
-		if !mistake.Harmless {
-			return
-		}
+	if mistake := catalog.CheckType(component); mistake != nil && !mistake.Harmless && !component.Spec.IgnoreErrors {
+		return // package resourcecheck reports it
 	}
-	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckSettings(component)...)
-	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckRequired(component)...)
 	c.checkPaths(component)
-	c.checkEncryption(component)
 	if c.forCluster(component.Head()) {
 		c.checkPodStorage(component)
 	} else {

@@ -39,7 +39,7 @@ func TestPathsOfDrivers(t *testing.T) {
 		{"secretstores.hashicorp.vault", "caPath", "keys", ""},
 		{"secretstores.hashicorp.vault", "vaultTokenMountPath", "token", "token" + gone},
 		{"secretstores.azure.keyvault", "azureCertificateFile", "a.pfx", "a.pfx" + gone},
-		{"secretstores.kubernetes", "kubeconfigPath", "config", "config" + gone},
+		{"bindings.kubernetes", "kubeconfigPath", "config", "config" + gone},
 		{"pubsub.kafka", "caCert", "ca.pem", ""}, // takes only PEM
 		{"pubsub.jetstream", "tls_client_key", "a.key", "a.key" + gone},
 		{"pubsub.pulsar", "publicKey", "a.pub", "a.pub" + gone},

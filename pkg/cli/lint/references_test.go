@@ -49,14 +49,14 @@ func TestReferences(t *testing.T) {
 		{name: "a hook", resources: document("MCPServer", "m", "spec: {endpoint: {sse: {url: 'http://localhost:1'}}, middleware: {beforeCallTool: [{workflow: {workflowName: w, appID: mial}}]}}"), want: `no run file has an app "mial"`},
 		{name: "secret scopes", config: "secrets: {scopes: [{storeName: vault, defaultAccess: deny}]}", want: `"vault", so this restricts nothing`},
 		{name: "a caller", config: "accessControl: {defaultAction: deny, policies: [{appId: mial, trustDomain: public, namespace: default}]}", want: `no run file has an app "mial"`},
-		{name: "a caller of another namespace", config: "accessControl: {defaultAction: deny, policies: [{appId: bank, trustDomain: public, namespace: pay}]}"},
+		{name: "a caller of another namespace", config: "mtls: {enabled: true}, accessControl: {defaultAction: deny, policies: [{appId: bank, trustDomain: public, namespace: pay}]}"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := check(t, map[string]string{
 				"r/a.yaml":  component("bus", "pubsub.in-memory", "[]", "scopes: [shop]\n---\n") + component("store", "state.in-memory", "[]", ""),
 				"r/b.yaml":  tt.resources,
 				"c.yaml":    document("Configuration", "c", "spec: {"+tt.config+"}"),
-				"dapr.yaml": "version: 1\ncommon: {resourcesPaths: [r], configFilePath: c.yaml}\napps:\n- {appID: shop, appDirPath: ., command: [a]}\n- {appID: mail, appDirPath: ., command: [a]}\n",
+				"dapr.yaml": "version: 1\ncommon: {resourcesPaths: [r], configFilePath: c.yaml}\napps:\n- {appID: shop, appPort: 0, appDirPath: ., command: [a]}\n- {appID: mail, appPort: 0, appDirPath: ., command: [a]}\n",
 			})
 			if tt.want == "" {
 				assert.Empty(t, got)
@@ -72,7 +72,7 @@ func TestOwnResourcesHideThoseInTheAppsDirectory(t *testing.T) {
 		return check(t, map[string]string{
 			".dapr/resources/b.yaml": component("pubsub", "pubsub.in-memory", "[]", ""),
 			"store/s.yaml":           component("store", "state.in-memory", "[]", ""),
-			"dapr.yaml":              "version: 1\napps: [{appID: shop, appDirPath: ., resourcesPaths: [" + own + "]}]\n",
+			"dapr.yaml":              "version: 1\napps: [{appID: shop, appPort: 0, appDirPath: ., resourcesPaths: [" + own + "]}]\n",
 		})
 	}
 	assert.Regexp(t, `^warning: dapr.yaml: apps\[0]: no app loads the resources in .*resources, because`, with("store"))
@@ -102,7 +102,7 @@ func TestOwnResourcesHideTheBroker(t *testing.T) {
 			"shared/b.yaml": component("pubsub", "pubsub.in-memory", "[]", ""),
 			"events/s.yaml": document("Subscription", "s", "spec: {pubsubname: pubsub, topic: t, routes: {default: /e}}"),
 			"store/s.yaml":  component("store", "state.in-memory", "[]", ""),
-			"dapr.yaml":     "version: 1\ncommon: {resourcesPaths: [" + common + "]}\napps: [{appID: shop, appDirPath: ., resourcesPaths: [" + own + "]}]\n",
+			"dapr.yaml":     "version: 1\ncommon: {resourcesPaths: [" + common + "]}\napps: [{appID: shop, appPort: 0, appDirPath: ., resourcesPaths: [" + own + "]}]\n",
 		})
 	}
 	assert.Contains(t, with("shared", "events"), `the app shop does not load the pubsub component "pubsub"`)
@@ -113,7 +113,7 @@ func TestOwnResourcesHideTheBroker(t *testing.T) {
 	got := check(t, map[string]string{
 		"c.yaml":        document("Configuration", "c", "spec: {workflow: {lifecycleEvents: {pubsubname: pubsub, topic: flows}}}"),
 		"events/s.yaml": document("Subscription", "s", "spec: {pubsubname: pubsub, topic: t, routes: {default: /e}}"),
-		"dapr.yaml":     "version: 1\napps: [{appID: shop, appDirPath: ., resourcesPath: events, configFilePath: c.yaml}]\n",
+		"dapr.yaml":     "version: 1\napps: [{appID: shop, appPort: 0, appDirPath: ., resourcesPath: events, configFilePath: c.yaml}]\n",
 	})
 	assert.Contains(t, got, "so it would get no events; to use the default component, add ~/.dapr/components")
 	assert.Contains(t, got, "so the events would wait")

@@ -2,13 +2,10 @@ package sidecar
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -112,27 +109,5 @@ func (s *Sidecar) explainAbsent() {
 				s.log.Warn(fmt.Sprintf("the app has no component %s: %s", name, reason))
 			}
 		})
-	}
-}
-
-// warnUnknownTargets warns about policies for components that no app has. Apps share a Resiliency, so a
-// component of another app is no mistake, and in Kubernetes the sidecar cannot tell the two apart. A transfer
-// sidecar loads only some of the components.
-func (s *Sidecar) warnUnknownTargets(all []resource.Resource) {
-	if s.o.Mode != ModeStandalone || s.o.transfer {
-		return
-	}
-	own := componentsByName(all)
-	for _, r := range resource.Select[*resource.Resiliency](all) {
-		for _, name := range slices.Sorted(maps.Keys(r.Spec.Targets.Components)) {
-			if own[name] != nil || s.absent.Load().byName()[name].reason != "" {
-				continue
-			}
-			advice := "correct the name, or remove the target"
-			if near := nearest.Name(name, slices.Sorted(maps.Keys(own))); near != "" {
-				advice = "did you mean " + near + "?"
-			}
-			s.warnOnce(fmt.Sprintf("Resiliency %s: spec.targets.components.%s has no effect, because there is no such component: %s", r.Name(), name, advice))
-		}
 	}
 }

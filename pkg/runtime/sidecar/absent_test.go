@@ -92,7 +92,7 @@ func TestFirstCallOfAnAbsentComponentSaysWhy(t *testing.T) {
 	r.requireWarnings(
 		"the app has no component statestore: the default components in ",
 		"it is only for other apps; add a to its scopes",
-		"spec.targets.components.ordrs has no effect, because there is no such component: did you mean orders?",
+		"spec.targets.components.ordrs: no file gives the app a a component \\\"ordrs\\\", so these policies have no effect; did you mean orders?",
 	)
 }
 

@@ -61,9 +61,6 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 	if config == nil {
 		config = resource.NewConfiguration() // to report other mistakes too
 	}
-	for _, section := range sectionsWithoutEffect(config) {
-		s.warnOnce(fmt.Sprintf("Configuration: %s has no effect yet", section))
-	}
 	s.warnLateMTLS(config)
 	set := &resource.Settings{Configuration: config, Mistakes: loaded.Mistakes}
 	for _, r := range loaded.Resources {
@@ -86,7 +83,7 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 	s.reportReplaced(loaded)
 	s.loaded = loaded
 	s.forgetAbsent(loaded.Ignored)
-	s.warnUnknownTargets(loaded.Resources)
+	s.runChecks(set)
 	s.notifyOfConfigurations(loaded.Resources)
 	return set, nil
 }
@@ -310,27 +307,4 @@ func (s *Sidecar) env(secrets func(context.Context, string, string) (map[string]
 		LookupEnv: s.lookupWithBroker, EnvKeys: strings.Fields(s.lookupEnv.get("DAPR_ENV_KEYS")), Secret: secrets, Log: s.log,
 		DefaultSecretStore: s.defaultSecretStore(), InlinedSecretStore: s.defaultSecretStore(),
 	}
-}
-
-// sectionsWithoutEffect returns the sections of the Configuration that are set
-// but have no effect yet.
-func sectionsWithoutEffect(c *resource.Configuration) []string {
-	spec := c.Spec
-	selects := func(p resource.Pipeline) bool {
-		return slices.ContainsFunc(p.Handlers, func(h resource.Handler) bool { return len(h.Selector.Fields) > 0 })
-	}
-	var sections []string
-	for _, s := range []struct {
-		name string
-		set  bool
-	}{
-		{"spec.httpPipeline.handlers[].selector", selects(spec.HTTPPipeline)},
-		{"spec.appHttpPipeline.handlers[].selector", selects(spec.AppHTTPPipeline)},
-		{"spec.mtls.tokenValidators", len(spec.MTLS.TokenValidators) > 0},
-	} {
-		if s.set {
-			sections = append(sections, s.name)
-		}
-	}
-	return sections
 }

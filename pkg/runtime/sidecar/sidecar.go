@@ -192,6 +192,24 @@ func (s *Sidecar) join() (err error) {
 
 // build creates the parts, but starts none of them.
 func (s *Sidecar) build(more []block.Block) (err error) {
+	if err := s.buildBlocks(more); err != nil {
+		return err
+	}
+	s.drain.app, s.drain.actors = s.app, s.actors
+	s.owners = owners(s.blocks)
+	s.explainAbsent()
+	s.opener = opener.New(s.ready, s.metrics, s.log)
+	s.opener.Strict = s.o.StrictComponents
+	s.opener.ReportOutdated = func(text string) {
+		if err := s.extended.SetOutdated(text); err != nil {
+			s.log.Warn("`dapr list` does not show which components are outdated: " + err.Error())
+		}
+	}
+	s.servers, err = s.newServers()
+	return err
+}
+
+func (s *Sidecar) buildBlocks(more []block.Block) (err error) {
 	if !s.o.transfer {
 		if s.sessions, err = s.newSessions(); err != nil {
 			return err
@@ -208,18 +226,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	if s.sessions != nil {
 		s.blocks = append(s.blocks, s.sessions)
 	}
-	s.drain.app, s.drain.actors = s.app, s.actors
-	s.owners = owners(s.blocks)
-	s.explainAbsent()
-	s.opener = opener.New(s.ready, s.metrics, s.log)
-	s.opener.Strict = s.o.StrictComponents
-	s.opener.ReportOutdated = func(text string) {
-		if err := s.extended.SetOutdated(text); err != nil {
-			s.log.Warn("`dapr list` does not show which components are outdated: " + err.Error())
-		}
-	}
-	s.servers, err = s.newServers()
-	return err
+	return nil
 }
 
 // register adds the sidecar to the registry of this machine. If that fails, the

@@ -1,4 +1,4 @@
-// Package valuecheck finds the values in components that a sidecar rejects. It knows no driver: it asks a daprd, which
+// Package valuecheck finds the values in resources that a sidecar rejects or ignores. It knows no driver: it asks a daprd, which
 // opens each component in a dry run, and it locates the errors in the files. It also lists the valid settings of
 // name resolution, for programs without its drivers.
 package valuecheck
@@ -24,8 +24,15 @@ const Flag = "--check-settings"
 // ResolverPrefix begins the Type of a name resolution.
 const ResolverPrefix = "nameresolution."
 
-// Request is a component, or a name resolution, to open in a dry run.
+// WarningPrefix begins a response that is no reason to reject a resource.
+const WarningPrefix = "warning: "
+
+// Request is a component, or a name resolution, to open in a dry run. It may be a Document instead.
 type Request struct {
+	// Document is a resource of another kind, in JSON, for the checks of the building blocks. The response has a line
+	// for each mistake, which begins with its field.
+	Document string
+
 	Type, Version string
 	// Settings holds a component's metadata values, and Configuration a name resolver's configuration.
 	Settings      map[string]string
@@ -47,8 +54,8 @@ type Sidecar func(ctx context.Context, requests []Request) ([]string, error)
 // subject is a resource with the requests that check it.
 type subject struct {
 	requests []Request
-	// mistake gets the responses, and returns nil if they show none.
-	mistake func(responses []string) *resource.Error
+	// mistakes returns those that the responses show.
+	mistakes func(responses []string) []*resource.Error
 }
 
 // Check returns the first value of each resource that a sidecar would reject. It calls sidecar at most once.
@@ -56,16 +63,11 @@ func Check(ctx context.Context, resources []resource.Resource, sidecar Sidecar) 
 	var subjects []subject
 	var requests []Request
 	for _, r := range resources {
-		var s subject
-		switch r := r.(type) {
-		case *resource.Component:
-			s = ofComponent(ctx, r)
-		case *resource.Configuration:
-			s = ofResolver(r)
-		}
-		if len(s.requests) > 0 {
-			subjects = append(subjects, s)
-			requests = append(requests, s.requests...)
+		for _, s := range subjectsOf(ctx, r) {
+			if len(s.requests) > 0 {
+				subjects = append(subjects, s)
+				requests = append(requests, s.requests...)
+			}
 		}
 	}
 	if len(requests) == 0 {
@@ -79,12 +81,26 @@ func Check(ctx context.Context, resources []resource.Resource, sidecar Sidecar) 
 		return nil, fmt.Errorf("daprd has sent %d responses to %d requests", len(responses), len(requests))
 	}
 	for _, s := range subjects {
-		if mistake := s.mistake(responses[:len(s.requests)]); mistake != nil {
-			mistakes = append(mistakes, mistake)
-		}
+		mistakes = append(mistakes, s.mistakes(responses[:len(s.requests)])...)
 		responses = responses[len(s.requests):]
 	}
 	return mistakes, nil
+}
+
+func subjectsOf(ctx context.Context, r resource.Resource) []subject {
+	switch r := r.(type) {
+	case *resource.Component:
+		return []subject{ofComponent(ctx, r)}
+	case *resource.Configuration:
+		return []subject{ofResolver(r), ofConfiguration(r)}
+	case *resource.Resiliency:
+		return []subject{ofDocument(r.Head(), "v1alpha1", resource.ResiliencySpec{Policies: r.Spec.Policies})}
+	case *resource.Subscription:
+		if len(r.Spec.Metadata) > 0 { // package resourcecheck checks the rest
+			return []subject{ofDocument(r.Head(), "v2alpha1", r.Spec)}
+		}
+	}
+	return nil
 }
 
 func ofResolver(c *resource.Configuration) subject {
@@ -96,11 +112,11 @@ func ofResolver(c *resource.Configuration) subject {
 	}
 	return subject{
 		requests: []Request{{Type: ResolverPrefix + driver, Version: choice.Version, Configuration: choice.Configuration}},
-		mistake: func(responses []string) *resource.Error {
+		mistakes: func(responses []string) []*resource.Error {
 			if responses[0] == "" {
 				return nil
 			}
-			return mistakeAt(c.Head(), "spec.nameResolution.configuration", responses[0])
+			return []*resource.Error{mistakeAt(c.Head(), "spec.nameResolution.configuration", responses[0])}
 		},
 	}
 }
@@ -137,7 +153,7 @@ func ofComponent(ctx context.Context, c *resource.Component) subject {
 			requests = append(requests, Request{Type: spec.Type, Version: spec.Version, Settings: settings})
 		}
 	}
-	return subject{requests, func(responses []string) *resource.Error { return judge(c, unknown, responses) }}
+	return subject{requests, func(responses []string) []*resource.Error { return judge(c, unknown, responses) }}
 }
 
 // placeholder matches what Helm, a shell or Kustomize replaces before a sidecar reads the file.
@@ -157,7 +173,7 @@ func isKnown(typ string, item resource.NameValuePair) bool {
 
 // judge returns the mistake that the responses show. If some values are unknown, an error may be the result of a guess.
 // It then counts only if it is about a known setting, and if all guesses that the driver does not blame lead to it.
-func judge(c *resource.Component, unknown, responses []string) *resource.Error {
+func judge(c *resource.Component, unknown, responses []string) []*resource.Error {
 	responses = slices.Compact(slices.DeleteFunc(slices.Clone(responses), func(message string) bool {
 		return slices.ContainsFunc(unknown, func(name string) bool { return mention(message, name) >= 0 })
 	}))
@@ -171,8 +187,8 @@ func judge(c *resource.Component, unknown, responses []string) *resource.Error {
 		return nil
 	}
 	mistake := mistakeAt(c.Head(), field, responses[0])
-	mistake.Harmless = c.Spec.IgnoreErrors
-	return mistake
+	mistake.Harmless = mistake.Harmless || c.Spec.IgnoreErrors
+	return []*resource.Error{mistake}
 }
 
 // culprit returns the index of the setting that a message names first, or else of one whose value it quotes, or -1.
@@ -205,5 +221,6 @@ func mention(message, name string) int {
 
 func mistakeAt(h *resource.Header, field, message string) *resource.Error {
 	at := h.At(field)
-	return &resource.Error{File: at.File, Line: at.Line, Kind: h.Kind, Name: h.Name(), Field: field, Message: message}
+	message, harmless := strings.CutPrefix(message, WarningPrefix)
+	return &resource.Error{File: at.File, Line: at.Line, Kind: h.Kind, Name: h.Name(), Field: field, Message: message, Harmless: harmless}
 }

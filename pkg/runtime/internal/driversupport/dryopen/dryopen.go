@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"regexp"
 	"strings"
@@ -41,8 +42,8 @@ import (
 // The names of the app and of each component.
 const appID, name = "app", "checked"
 
-// Serve implements valuecheck.Flag.
-func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+// Serve implements valuecheck.Flag. checkDocument returns the response to a request with a Document.
+func Serve(ctx context.Context, in io.Reader, out io.Writer, checkDocument func(string) (string, error)) error {
 	var requests []valuecheck.Request
 	if err := json.NewDecoder(in).Decode(&requests); err != nil {
 		return fmt.Errorf(`read the requests of "dapr lint": %w`, err)
@@ -51,12 +52,21 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	for i, r := range requests {
+		if r.Document == "" {
+			continue
+		}
+		if responses[i], err = checkDocument(r.Document); err != nil {
+			return err
+		}
+	}
 	return json.NewEncoder(out).Encode(responses)
 }
 
-// Check implements valuecheck.Sidecar.
+// Check implements valuecheck.Sidecar for components and name resolutions.
 func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error) {
-	owners := Owners()
+	warnings := new(ignoredSettings)
+	owners := ownersWith(warnings.logger())
 	responses := make([]string, len(requests))
 	for i, r := range requests {
 		spec := component.Spec{Name: name, Type: r.Type, Version: cmp.Or(r.Version, "v1"), Metadata: maps.Clone(r.Settings), DryRun: true}
@@ -72,6 +82,7 @@ func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error)
 				_ = owner.Close(ctx, name) // that says nothing about the settings
 			}
 		}
+		warning := warnings.take()
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -79,14 +90,18 @@ func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error)
 			return nil, err
 		case rejects(err):
 			responses[i] = Message(err)
+		case warning != "":
+			responses[i] = valuecheck.WarningPrefix + warning
 		}
 	}
 	return responses, nil
 }
 
 // Owners returns new building blocks that have no app, by the category of their components.
-func Owners() map[string]component.Owner {
-	log, metrics := telemetry.Discard(), telemetry.NewMetrics(appID)
+func Owners() map[string]component.Owner { return ownersWith(telemetry.Discard()) }
+
+func ownersWith(log *slog.Logger) map[string]component.Owner {
+	metrics := telemetry.NewMetrics(appID)
 	owners := make(map[string]component.Owner)
 	for _, b := range []block.ComponentOwner{
 		binarystore.New(binarystore.Options{Log: log, Metrics: metrics}),

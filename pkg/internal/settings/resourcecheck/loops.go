@@ -1,4 +1,4 @@
-package lint
+package resourcecheck
 
 import (
 	"slices"
@@ -28,11 +28,8 @@ func loopThrough[Node comparable](start Node, next func(Node) []Node) []Node {
 
 // checkDeadLetterLoop warns of a Subscription whose dead letters can come back to it.
 func (c *checker) checkDeadLetterLoop(s *resource.Subscription) {
-	all := resource.Select[*resource.Subscription](c.resources)
 	loop := loopThrough(s, func(from *resource.Subscription) []*resource.Subscription {
-		return slices.DeleteFunc(slices.Clone(all), func(to *resource.Subscription) bool {
-			return to.Spec.PubsubName != from.Spec.PubsubName || to.Spec.Topic != from.Spec.DeadLetterTopic
-		})
+		return c.byTopic[topicKey{from.Spec.PubsubName, from.Spec.DeadLetterTopic}]
 	})
 	var topics []string
 	for _, on := range loop {

@@ -1,4 +1,4 @@
-package lint
+package resourcecheck
 
 import (
 	"fmt"
@@ -13,56 +13,49 @@ import (
 
 // A reference to something that no file has is a warning, because that may be in a cluster or in another project.
 
-// reader is an app that loads a resource.
-type reader struct {
-	// id is empty if no run file has such an app. The app then counts as loading every resource.
-	id    string
-	loads func(*resource.Header) bool
-	// hasPaths says that a run file gives the app resources paths, which replace the default components.
-	hasPaths bool
-}
+// anyApp stands for an app of which nothing is known. It counts as loading every resource.
+var anyApp = &App{Loads: func(*resource.Header) bool { return true }}
 
-var anyApp = reader{loads: func(*resource.Header) bool { return true }}
-
-func (r reader) name() string {
-	if r.id == "" {
+func (a *App) name() string {
+	if a.ID == "" {
 		return "the app"
 	}
-	return "the app " + r.id
+	return "the app " + a.ID
 }
 
-// readersOf returns at least one app.
-func (c *checker) readersOf(h *resource.Header) []reader {
-	var apps []reader
-	for _, u := range c.uses {
-		uses := c.loads(u, h)
-		if h.Kind == resource.KindConfiguration {
-			uses = u.config == realPath(h.Source.File)
-		}
-		if uses {
-			apps = append(apps, reader{id: u.app, loads: func(other *resource.Header) bool { return c.loads(u, other) }, hasPaths: len(u.dirs) > 0})
-		}
-	}
+func (a *App) speaksGRPC() bool { return strings.HasPrefix(strings.ToLower(a.Protocol), "grpc") }
+
+// readersOf returns the apps that load a resource, and at least one.
+func (c *checker) readersOf(h *resource.Header) []*App {
+	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(app *App) bool { return !app.Loads(h) })
 	if len(apps) == 0 {
 		for _, id := range h.Scopes {
-			apps = append(apps, reader{id: id, loads: func(other *resource.Header) bool { return other.InScope(id) }})
+			if c.scoped[id] == nil {
+				c.scoped[id] = &App{ID: id, Loads: func(other *resource.Header) bool { return other.InScope(id) }}
+			}
+			apps = append(apps, c.scoped[id])
 		}
 	}
 	if len(apps) == 0 {
-		return []reader{anyApp}
+		return []*App{anyApp}
 	}
 	return apps
 }
 
 // componentsOf returns the components of a category that an app loads, by name. An empty category means all.
-func (c *checker) componentsOf(app reader, category string) map[string]*resource.Component {
+func (c *checker) componentsOf(app *App, category string) map[string]*resource.Component {
+	key := componentsKey{app, category}
+	if found := c.components[key]; found != nil {
+		return found
+	}
 	found := make(map[string]*resource.Component)
-	for _, component := range resource.Select[*resource.Component](c.resources) {
+	for _, component := range resource.Select[*resource.Component](c.Resources) {
 		own, _, _ := strings.Cut(component.Spec.Type, ".")
-		if (category == "" || strings.EqualFold(own, category)) && app.loads(component.Head()) {
+		if (category == "" || strings.EqualFold(own, category)) && app.Loads(component.Head()) {
 			found[component.Name()] = component
 		}
 	}
+	c.components[key] = found
 	return found
 }
 
@@ -70,15 +63,18 @@ func (c *checker) componentsOf(app reader, category string) map[string]*resource
 // scopes, one app is enough: apps share a directory, and ignore what concerns the components of others.
 func (c *checker) checkComponentName(h *resource.Header, field, category, name, consequence string) {
 	anywhere := c.componentsOf(anyApp, category)
-	if name == "" || len(c.uses) == 0 && len(anywhere) == 0 { // only a part of the files is checked
+	if name == "" || len(c.Apps) == 0 && len(anywhere) == 0 { // only a part of the files is checked
 		return
 	}
 	apps := c.readersOf(h)
-	lacking := slices.DeleteFunc(slices.Clone(apps), func(app reader) bool {
-		loadsDefaults := !app.hasPaths && len(c.componentsOf(app, "")) == 0
+	lacking := slices.DeleteFunc(slices.Clone(apps), func(app *App) bool {
+		loadsDefaults := !app.HasPaths && len(c.componentsOf(app, "")) == 0
 		return c.componentsOf(app, category)[name] != nil || isDefaultComponent(category, name) && loadsDefaults
 	})
 	if len(lacking) == 0 || len(h.Scopes) == 0 && len(lacking) < len(apps) {
+		return
+	}
+	if c.Sidecar != nil && len(h.Scopes) == 0 && c.Sidecar.Elsewhere(name) {
 		return
 	}
 	app, kind := lacking[0], strings.TrimSpace(category+" component")
@@ -96,9 +92,9 @@ func isDefaultComponent(category, name string) bool {
 }
 
 // componentHint returns the end of a message about a component that an app lacks, or "".
-func (c *checker) componentHint(app reader, category, name string) string {
+func (c *checker) componentHint(app *App, category, name string) string {
 	hint := nearest.Hint(name, slices.Sorted(maps.Keys(c.componentsOf(app, category))))
-	if hint == "" && isDefaultComponent(category, name) {
+	if hint == "" && c.Sidecar == nil && isDefaultComponent(category, name) {
 		return "; to use the default component, add ~/.dapr/components to the app's resources paths"
 	}
 	return hint
@@ -106,8 +102,12 @@ func (c *checker) componentHint(app reader, category, name string) string {
 
 // checkAppID checks a field that names an app, or one of the other names.
 func (c *checker) checkAppID(h *resource.Header, field, id string, others ...string) {
-	known := slices.Concat(c.apps, others)
-	if len(c.apps) > 0 && id != "" && id != "*" && !slices.Contains(known, id) {
+	var known []string
+	for _, app := range c.Apps {
+		known = append(known, app.ID)
+	}
+	known = append(known, others...)
+	if len(c.Apps) > 0 && id != "" && id != "*" && !slices.Contains(known, id) {
 		c.warning(h, field, "no run file has an app %q%s", id, nearest.Hint(id, known))
 	}
 }
@@ -121,8 +121,8 @@ var (
 )
 
 // checkTopic checks that a pubsub component lets an app use a topic.
-func (c *checker) checkTopic(h *resource.Header, field string, app reader, pubsub, topic string, use topicUse, harmless bool) {
-	if broker := c.componentsOf(app, "pubsub")[pubsub]; broker != nil && topic != "" && forbids(broker, app.id, topic, use) {
+func (c *checker) checkTopic(h *resource.Header, field string, app *App, pubsub, topic string, use topicUse, harmless bool) {
+	if broker := c.componentsOf(app, "pubsub")[pubsub]; broker != nil && topic != "" && forbids(broker, app.ID, topic, use) {
 		c.found(h, field, harmless, "the pubsub %s, at %s, does not let %s %s %q: change its allowedTopics, protectedTopics or %s",
 			[]any{broker.Name(), broker.At("spec.metadata"), app.name(), use.verb, topic, use.scopes})
 	}
@@ -161,35 +161,23 @@ func setting(component *resource.Component, name string) (value, field string) {
 	return "", ""
 }
 
-// checkReferences checks the names of other resources and of apps in a resource. Policies, middleware and the secret
-// stores of components have checks of their own.
-func (c *checker) checkReferences(r resource.Resource) {
+// checkAppIDs checks the names of apps in a resource.
+func (c *checker) checkAppIDs(r resource.Resource) {
 	h := r.Head()
 	for i, id := range h.Scopes {
 		c.checkAppID(h, fmt.Sprintf("scopes[%d]", i), id)
 	}
 	switch r := r.(type) {
-	case *resource.Subscription:
-		c.checkSubscriptionNames(r)
 	case *resource.Component:
-		c.checkComponentNames(r)
+		c.checkTopicScopes(r)
 	case *resource.Configuration:
-		for i, scope := range r.Spec.Secrets.Scopes {
-			if scope.StoreName != "kubernetes" {
-				c.checkComponentName(h, fmt.Sprintf("spec.secrets.scopes[%d].storeName", i), "secretstores", scope.StoreName, "this restricts nothing")
-			}
-		}
 		for i, policy := range r.Spec.AccessControl.Policies {
 			if policy.Namespace == "" || policy.Namespace == "default" {
 				c.checkAppID(h, fmt.Sprintf("spec.accessControl.policies[%d].appId", i), policy.AppID)
 			}
 		}
 	case *resource.Resiliency:
-		c.checkTargets(r)
-	case *resource.HTTPEndpoint:
-		if store := r.SecretStore(""); store != "kubernetes" {
-			c.checkComponentName(h, "auth.secretStore", "secretstores", store, "its secrets cannot be read")
-		}
+		c.checkTargetApps(r)
 	case *resource.WorkflowAccessPolicy:
 		for i, rule := range r.Access.Rules {
 			for j, caller := range rule.Callers {
@@ -208,32 +196,39 @@ func (c *checker) checkReferences(r resource.Resource) {
 	}
 }
 
-func (c *checker) checkSubscriptionNames(s *resource.Subscription) {
+func (c *checker) checkEndpoint(e *resource.HTTPEndpoint) {
+	if store := e.SecretStore(""); store != "kubernetes" {
+		c.checkComponentName(e.Head(), "auth.secretStore", "secretstores", store, "its secrets cannot be read")
+	}
+}
+
+// subscribersOf returns the apps that load a Subscription, and whose broker lets them subscribe.
+func (c *checker) subscribersOf(s *resource.Subscription) []*App {
+	return slices.DeleteFunc(c.readersOf(s.Head()), func(app *App) bool {
+		broker := c.componentsOf(app, "pubsub")[s.Spec.PubsubName]
+		return broker != nil && forbids(broker, app.ID, s.Spec.Topic, subscribing)
+	})
+}
+
+func (c *checker) checkSubscribedTopic(s *resource.Subscription) {
 	h := s.Head()
 	c.checkComponentName(h, "spec.pubsubname", "pubsub", s.Spec.PubsubName, "it would get no events")
-	apps := c.readersOf(h)
 	// Without scopes, the component may be what chooses the subscribers.
-	allowed := slices.DeleteFunc(slices.Clone(apps), func(app reader) bool {
-		broker := c.componentsOf(app, "pubsub")[s.Spec.PubsubName]
-		return broker != nil && forbids(broker, app.id, s.Spec.Topic, subscribing)
-	})
-	if len(h.Scopes) > 0 || len(allowed) == 0 {
-		for _, app := range apps {
+	if len(h.Scopes) > 0 || len(c.subscribersOf(s)) == 0 {
+		for _, app := range c.readersOf(h) {
 			c.checkTopic(h, "spec.topic", app, s.Spec.PubsubName, s.Spec.Topic, subscribing, true)
 		}
 	}
-	for _, app := range allowed {
-		c.checkTopic(h, "spec.deadLetterTopic", app, s.Spec.PubsubName, s.Spec.DeadLetterTopic, publishing, true)
-	}
-	c.checkDeadLetterLoop(s)
 }
 
-func (c *checker) checkComponentNames(component *resource.Component) {
-	h := component.Head()
-	for _, name := range []string{"outboxPublishPubsub", "outboxPubsub"} {
-		pubsub, field := setting(component, name)
-		c.checkComponentName(h, field, "pubsub", pubsub, "transactions would fail")
+func (c *checker) checkDeadLetterTopic(s *resource.Subscription) {
+	for _, app := range c.subscribersOf(s) {
+		c.checkTopic(s.Head(), "spec.deadLetterTopic", app, s.Spec.PubsubName, s.Spec.DeadLetterTopic, publishing, true)
 	}
+}
+
+func (c *checker) checkTopicScopes(component *resource.Component) {
+	h := component.Head()
 	for _, use := range []topicUse{publishing, subscribing} {
 		scopes, field := setting(component, use.scopes)
 		for entry := range strings.SplitSeq(scopes, ";") {
@@ -241,15 +236,21 @@ func (c *checker) checkComponentNames(component *resource.Component) {
 			c.checkAppID(h, field, strings.TrimSpace(id))
 		}
 	}
-	c.checkSecretLoop(component)
 }
 
 func (c *checker) checkTargets(r *resource.Resiliency) {
 	for _, name := range slices.Sorted(maps.Keys(r.Spec.Targets.Components)) {
 		c.checkComponentName(r.Head(), "spec.targets.components."+name, "", name, "these policies have no effect")
 	}
+}
+
+func (c *checker) checkPolicyNames() {
+	c.mistakes = append(c.mistakes, resource.CheckPolicyNames(resource.Select[*resource.Resiliency](c.Resources))...)
+}
+
+func (c *checker) checkTargetApps(r *resource.Resiliency) {
 	var endpoints []string
-	for _, e := range resource.Select[*resource.HTTPEndpoint](c.resources) {
+	for _, e := range resource.Select[*resource.HTTPEndpoint](c.Resources) {
 		endpoints = append(endpoints, e.Name())
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Spec.Targets.Apps)) {

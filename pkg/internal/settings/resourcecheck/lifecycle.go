@@ -1,4 +1,4 @@
-package lint
+package resourcecheck
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ func (c *checker) checkLifecycleEvents(config *resource.Configuration) {
 	for _, app := range c.readersOf(config.Head()) {
 		c.checkTopic(config.Head(), lifecycleField+".topic", app, events.PubsubName, events.Topic, publishing, false)
 		names := slices.Sorted(maps.Keys(c.componentsOf(app, "pubsub")))
-		isDefault := !app.hasPaths && len(names) == 0 && isDefaultComponent("pubsub", events.PubsubName)
+		isDefault := !app.HasPaths && len(names) == 0 && isDefaultComponent("pubsub", events.PubsubName)
 		if !isDefault && !slices.Contains(names, events.PubsubName) {
 			c.warning(config.Head(), lifecycleField+".pubsubname", "no file gives %s a pubsub component %q, so the events would wait%s",
 				app.name(), events.PubsubName, c.componentHint(app, "pubsub", events.PubsubName))
@@ -38,13 +38,13 @@ type flow struct {
 }
 
 // checkLifecycleLoops warns of a workflow whose lifecycle events start it again, also through other workflows and apps.
-func (c *checker) checkLifecycleLoops(config *resource.Configuration, app reader) {
-	for _, s := range resource.Select[*resource.Subscription](c.resources) {
+func (c *checker) checkLifecycleLoops(config *resource.Configuration, app *App) {
+	for _, s := range resource.Select[*resource.Subscription](c.Resources) {
 		for i, rule := range s.Spec.Routes.Rules {
-			if rule.StartWorkflow == nil || !app.loads(s.Head()) {
+			if rule.StartWorkflow == nil || !app.Loads(s.Head()) {
 				continue
 			}
-			start := flow{config, app.id, rule.StartWorkflow.Name}
+			start := flow{config, app.ID, rule.StartWorkflow.Name}
 			loop := loopThrough(start, c.flowsAfter)
 			if loop != nil && slices.Contains(startedBy(s, loop[len(loop)-2]), start.name) {
 				c.warning(s.Head(), fmt.Sprintf("spec.routes.rules[%d].startWorkflow", i),
@@ -57,15 +57,15 @@ func (c *checker) checkLifecycleLoops(config *resource.Configuration, app reader
 
 // flowsAfter returns the workflows that the lifecycle events of one may start, in the apps that have a Configuration.
 func (c *checker) flowsAfter(from flow) (next []flow) {
-	for _, s := range resource.Select[*resource.Subscription](c.resources) {
+	for _, s := range resource.Select[*resource.Subscription](c.Resources) {
 		names := startedBy(s, from)
-		for _, config := range resource.Select[*resource.Configuration](c.resources) {
+		for _, config := range resource.Select[*resource.Configuration](c.Resources) {
 			for _, app := range c.readersOf(config.Head()) {
 				// Without a run file, nothing says which Configuration the subscriber has.
-				known := app.id != "" || config == from.config
+				known := app.ID != "" || config == from.config
 				for _, name := range names {
-					if known && app.loads(s.Head()) {
-						next = append(next, flow{config, app.id, name})
+					if known && app.Loads(s.Head()) {
+						next = append(next, flow{config, app.ID, name})
 					}
 				}
 			}
