@@ -1,7 +1,8 @@
 // Command gen writes the generated pages in docs/reference: cli.md from the commands, daprd.md
 // from the flags of the sidecar, annotations.md from the table in pkg/inject,
 // resources.md from the types in pkg/resource, the tables in components.md and settings.md from pkg/catalog,
-// chart-values.md from embed/chart, errors.md from the error codes in pkg, and docs/session.svg from session.txt:
+// chart-values.md from embed/chart, errors.md from the error codes in pkg, and docs/session.svg from session.txt.
+// It also writes the table of extensions in docs/guide/migration.md from pkg/catalog:
 //
 //	go run ./docs/gen
 package main
@@ -58,6 +59,10 @@ func pages(root fs.FS) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	migration, err := migration(root)
+	if err != nil {
+		return nil, err
+	}
 	values, err := chartValues(root)
 	if err != nil {
 		return nil, err
@@ -72,7 +77,7 @@ func pages(root fs.FS) (map[string][]byte, error) {
 	}
 	return map[string][]byte{
 		cliPage: commands, componentsPage: components, annotationsPage: annotations(), resourcesPage: resources, daprdPage: daprd, sessionPicture: session,
-		settingsPage: settings, chartPage: values, errorsPage: codes,
+		settingsPage: settings, chartPage: values, errorsPage: codes, migrationPage: migration,
 	}, nil
 }
 

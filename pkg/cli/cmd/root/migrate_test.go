@@ -40,6 +40,9 @@ func TestTheWayBackChecksResources(t *testing.T) {
 	})
 	subscription.SetAPIVersion("dapr.io/v2alpha1")
 	config := object("Configuration", "shop", "limits", map[string]any{"spec": map[string]any{"workflow": map[string]any{"activityTimeout": "5m"}}})
+	store := object("Component", "shop", "store", map[string]any{
+		"spec": map[string]any{"type": "state.redis", "metadata": []any{map[string]any{"name": "encryptActorState", "value": "true"}}},
+	})
 	unfinished := []runtime.Object{&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "dapr-system", Name: installation.MigrationRecord, Labels: installation.MigrationRecordLabels()},
 		Data:       map[string]string{"migration.json": `{"version":1,"done":"install"}`},
@@ -53,11 +56,12 @@ func TestTheWayBackChecksResources(t *testing.T) {
 		{unfinished, "--yes", "has taken over"}, // it goes on to its first change, which fails for a record without a resourceVersion
 		{nil, "--dry-run", "delayed events and jobs were not checked: no control plane runs in"},
 	} {
-		out, errOut, code := undo(c.flag, c.state, subscription, config)
+		out, errOut, code := undo(c.flag, c.state, subscription, config, store)
 		require.Equal(t, 1, code, errOut)
 		require.Contains(t, errOut, c.want)
 		require.Contains(t, out+errOut, "Subscription shop/orders: Dapr has no startWorkflow")
 		require.Contains(t, out+errOut, "Configuration shop/limits: Dapr has no spec.workflow.activityTimeout")
+		require.Contains(t, out+errOut, "Component shop/store: Dapr has no encryptActorState")
 	}
 
 	out, errOut, code := undo("--dry-run", unfinished)

@@ -4,16 +4,16 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 )
 
 // Losses describes what a cluster that has moved would lose under Dapr: fields of resources, and what the export for
@@ -51,8 +51,12 @@ func (m *Migration) Losses(ctx context.Context) (losses []string, _ error) {
 	// Unlike readResources, this fails for a user who may not list a kind.
 	for _, kind := range []schema.GroupVersionResource{
 		{Group: "dapr.io", Version: "v2alpha1", Resource: "subscriptions"}, {Group: "dapr.io", Version: "v1alpha1", Resource: "configurations"},
+		{Group: "dapr.io", Version: "v1alpha1", Resource: "components"}, {Group: "dapr.io", Version: "v1alpha1", Resource: "mcpservers"},
 	} {
 		list, err := m.cluster.Dynamic.Resource(kind).Namespace(m.record.Scope).List(ctx, metav1.ListOptions{})
+		if apierrors.IsNotFound(err) { // an older Dapr does not define this kind
+			continue
+		}
 		if err != nil {
 			return losses, fmt.Errorf("the %s were not checked: %w", kind.Resource, err)
 		}
@@ -63,48 +67,11 @@ func (m *Migration) Losses(ctx context.Context) (losses []string, _ error) {
 	return losses, nil
 }
 
-// lackingInDapr does not parse the object as a sidecar would, so that a mistake elsewhere in it hides nothing.
 func lackingInDapr(o *unstructured.Unstructured) (losses []string) {
-	add := func(format string, args ...any) {
-		losses = append(losses, fmt.Sprintf("%s %s/%s: ", o.GetKind(), o.GetNamespace(), o.GetName())+fmt.Sprintf(format, args...))
-	}
-	switch o.GetKind() {
-	case "Subscription":
-		rules, _, _ := unstructured.NestedSlice(o.Object, "spec", "routes", "rules") // none if the field has another type
-		for _, kind := range []eventrule.TargetKind{eventrule.InvokeActor, eventrule.StartWorkflow, eventrule.RaiseEvent} {
-			if slices.ContainsFunc(rules, func(rule any) bool { return has(rule, string(kind)) }) {
-				add("Dapr has no %s; give the rule a path, and a handler in the app", kind)
-			}
-		}
-	case "Configuration":
-		workflow, _, _ := unstructured.NestedMap(o.Object, "spec", "workflow")
-		for _, field := range []string{"activityTimeout", "activityTimeouts"} {
-			if has(workflow, field) {
-				add("Dapr has no spec.workflow.%s; let the activities limit their own time", field)
-			}
-		}
-		if has(workflow, "activityRetries") {
-			add("Dapr has no spec.workflow.activityRetries; retry the activities in the workflow's code")
-		}
-		if has(workflow, "onFailure") {
-			add("Dapr has no spec.workflow.onFailure; retry the stalled instances first, because an uncaught error fails them")
-		}
-		if has(workflow, "readsAllEvents") {
-			add("Dapr has no spec.workflow.readsAllEvents; start an instance before you raise its events")
-		}
-		if has(workflow, "lifecycleEvents") {
-			add("Dapr has no spec.workflow.lifecycleEvents; publish these events from activities")
-		}
-		if has(workflow, "keys") {
-			add("Dapr has no spec.workflow.keys; put the tenant into the IDs of instances")
-		}
+	for _, loss := range catalog.LackingInDapr(o.Object) {
+		losses = append(losses, fmt.Sprintf("%s %s/%s: %s", o.GetKind(), o.GetNamespace(), o.GetName(), loss))
 	}
 	return losses
-}
-
-func has(object any, field string) bool {
-	fields, _ := object.(map[string]any)
-	return fields[field] != nil
 }
 
 // warnOfLosses neither closes the way back nor holds it up for long, since new pods are refused meanwhile.
