@@ -15,4 +15,7 @@ type Settings struct {
 	// ActivityRetries and OnFailure say that the settings with these names have entries.
 	ActivityRetries bool `json:"activityRetries,omitempty"`
 	OnFailure       bool `json:"onFailure,omitempty"`
+	// Extensions has a line for each feature that Dapr lacks in the app's Configuration, components and MCP servers. It
+	// is no list, so that the type stays comparable.
+	Extensions string `json:"extensions,omitempty"`
 }

@@ -9,10 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -77,21 +79,8 @@ func (a *App) addFeatures(ctx context.Context, l *Losses) {
 		return // such a sidecar has none of the features
 	}
 	l.unchecked("its Configuration", err)
-	if s.ActivityTimeouts {
-		l.feature("timeouts of activities in its Configuration")
-	}
-	if s.ActivityRetries {
-		l.feature("activityRetries in its Configuration")
-	}
-	if s.OnFailure {
-		l.feature("onFailure in its Configuration")
-	}
-	if s.MaxRunning {
-		l.feature("maxRunning in its Configuration")
-	}
-	if s.LifecycleTopic != "" {
-		l.feature("lifecycle events for the topic %s in its Configuration", s.LifecycleTopic)
-	}
+	l.addSettings(s)
+	a.addSubscriptionKeys(ctx, l)
 
 	metadata, err := a.client.Metadata(ctx)
 	l.unchecked("its Subscriptions", err)
@@ -124,6 +113,46 @@ func (a *App) addFeatures(ctx context.Context, l *Losses) {
 	jobs = slices.DeleteFunc(jobs, func(j sidecarapi.Job) bool { return j.StartWorkflow == nil })
 	if len(jobs) > 0 {
 		l.feature("%s with startWorkflow, such as %s for the workflow %s", quantity.Count(len(jobs), "job"), jobs[0].Name, jobs[0].StartWorkflow.Name)
+	}
+}
+
+// addSettings uses the single fields for a sidecar that is too old to list its extensions.
+func (l *Losses) addSettings(s workflowapi.Settings) {
+	if s.Extensions != "" {
+		l.Features = append(l.Features, strings.Split(s.Extensions, "\n")...)
+		return
+	}
+	if s.ActivityTimeouts {
+		l.feature("timeouts of activities in its Configuration")
+	}
+	if s.ActivityRetries {
+		l.feature("activityRetries in its Configuration")
+	}
+	if s.OnFailure {
+		l.feature("onFailure in its Configuration")
+	}
+	if s.MaxRunning {
+		l.feature("maxRunning in its Configuration")
+	}
+	if s.LifecycleTopic != "" {
+		l.feature("lifecycle events for the topic %s in its Configuration", s.LifecycleTopic)
+	}
+}
+
+// addSubscriptionKeys adds the extensions in the metadata of the app's subscriptions.
+func (a *App) addSubscriptionKeys(ctx context.Context, l *Losses) {
+	var about struct {
+		Subscriptions []struct {
+			Topic    string
+			Metadata map[string]any
+		}
+	}
+	_ = a.client.Workflows(ctx, http.MethodGet, "/v1.0/metadata", nil, &about) // addFeatures reports a failure of this route
+	for _, s := range about.Subscriptions {
+		object := map[string]any{"kind": resource.KindSubscription, "spec": map[string]any{"metadata": s.Metadata}}
+		for _, loss := range catalog.LackingInDapr(object) {
+			l.feature("the subscription to %s: %s", s.Topic, loss)
+		}
 	}
 }
 

@@ -114,6 +114,7 @@ type Block struct {
 	spelling   *nearmiss.Checker
 	ignored    *jsonbody.Warner
 	config     atomic.Pointer[resource.Configuration]
+	applied    atomic.Pointer[resource.Settings]
 	keys       atomic.Pointer[keyRules]
 	deriver    *workflowkey.Deriver
 	observer   *observe.Observer
@@ -246,6 +247,7 @@ func New(o Options) *Block {
 // activities, and a new retention to the instances that end later.
 func (b *Block) Apply(ctx context.Context, s *resource.Settings) error {
 	b.keys.Store(compileKeys(s.Configuration.Spec.Workflow.Keys))
+	b.applied.Store(s)
 	former := b.config.Swap(s.Configuration)
 	b.followLimits(former)
 	b.followMaxRunning(former)

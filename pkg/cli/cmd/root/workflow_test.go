@@ -205,6 +205,13 @@ func TestStrandedNamesWhatDaprLacks(t *testing.T) {
 		assert.Equal(t, 1, strings.Count(errOut, text), "%s in %s", text, errOut)
 	}
 
+	_, errOut, _ = withWorkflows(t, &workflowHost{instances: instances, waits: waits, others: map[string]string{
+		workflowapi.SettingsPath: `{"extensions":"Component s: Dapr has no encryptActorState"}`,
+		"/v1.0/metadata":         `{"subscriptions":[{"topic":"news","metadata":{"broadcast":"true"}}]}`,
+	}}).run("workflow", "list", "--stranded", "-k")
+	assert.Contains(t, errOut, "Component s: Dapr has no encryptActorState")
+	assert.Contains(t, errOut, "the subscription to news: Dapr has no broadcast")
+
 	p = withWorkflows(t, &workflowHost{instances: instances, waits: waits, others: map[string]string{workflowapi.SettingsPath: "no JSON"}})
 	out, errOut, code = p.run("workflow", "list", "--stranded", "-o", "ids", "-k")
 	assert.Zero(t, code)
