@@ -23,7 +23,7 @@ const settingsIntro = `<!-- Written by "make docs" from pkg/catalog and docs/gen
 
 # Settings of components
 
-These are the settings that each [type of component](components.md) takes in ` + "`spec.metadata`" + `. Spell them exactly as shown, because some drivers are case-sensitive. A duration
+These are the settings that each [type of component](components.md) takes in ` + "`spec.metadata`" + `. Spell them as shown: underscores count, and for a few settings so does the case. A duration
 is a number with a unit, such as ` + "`500ms` or `2m`" + `, unless the name has the unit. Take passwords and keys
 from a [secret store](../guide/secrets.md).
 
