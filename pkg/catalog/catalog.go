@@ -178,13 +178,13 @@ func (c *Component) unread(declared *resource.Component, index int) *resource.Er
 	default:
 		mistake.Harmless = !resource.Protects(likely)
 	}
-	if advice := afterCorrection[likely]; advice != "" {
+	if advice := afterCorrection[likely]; respelled && advice != "" {
 		mistake.Message += " " + advice
 	}
 	return mistake
 }
 
-// afterCorrection says what becomes of the data that an app has stored while a setting was misspelled.
+// afterCorrection says what becomes of the data that an app has stored while a setting had underscores.
 var afterCorrection = map[string]string{
 	"primaryEncryptionKey": `Values that were saved under this name are in clear text: correct it and run "dapr state reencrypt", or remove it to keep them as they are`,
 	"keyPrefix":            "Keys that were saved under this name have the default prefix: remove it to keep them",

@@ -48,7 +48,7 @@ func TestMisspelledMetadata(t *testing.T) {
 		{"state.redis", "redisHots", "state.redis does not use redisHots; did you mean redisHost?"},
 		{"state.redis", "colour", "state.redis does not use colour"},
 		{"state.mysql", "conectionString", "state.mysql does not use conectionString; did you mean connectionString?"},
-		{"state.postgresql", "keyprefx", "state.postgresql does not use keyprefx; did you mean keyPrefix? Keys that were saved under this name have the default prefix: remove it to keep them"},
+		{"state.postgresql", "keyprefx", "state.postgresql does not use keyprefx; did you mean keyPrefix?"},
 		{"secretstores.local.file", "secretFile", "secretstores.local.file does not use secretFile; did you mean secretsFile?"},
 	} {
 		c := withMetadata(tt.typ, "v1", tt.name)
@@ -236,4 +236,5 @@ func TestOtherSpellingsAreNoSettings(t *testing.T) {
 		require.Contains(t, mistakes[0].Message, "did you mean "+tt.meant+"?")
 		require.Equal(t, tt.harmless, mistakes[0].Harmless, tt.item)
 	}
+	require.Contains(t, catalog.CheckSettings(withMetadata("state.redis", "v1", "primary_encryption_key"))[0].Message, `run "dapr state reencrypt"`)
 }
