@@ -16,6 +16,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
@@ -46,6 +47,8 @@ type Checker struct {
 type App struct {
 	// Source has its unfinished instances.
 	workflowcheck.Source
+	// pod is the name of one of its pods.
+	pod     string
 	closers []func()
 }
 
@@ -70,7 +73,7 @@ func (c Checker) Open(ctx context.Context, appID string) (_ *App, err error) {
 	if err != nil {
 		return nil, err
 	}
-	app := &App{closers: []func(){engine.Close}}
+	app := &App{pod: found[0].Pod.Pod, closers: []func(){engine.Close}}
 	defer func() {
 		if err != nil {
 			app.Close()
@@ -94,7 +97,7 @@ func (c Checker) Open(ctx context.Context, appID string) (_ *App, err error) {
 
 // Code is a version of an app.
 type Code struct {
-	// Pod is the app's pod as the cluster admits it, with its sidecar.
+	// Pod is the app's pod as the cluster admits it. It may lack its sidecar.
 	Pod *corev1.Pod
 	// Objects are those of its release, and SecretFiles is the data of its projectchart.FilesSecret.
 	Objects     []*unstructured.Unstructured
@@ -112,9 +115,13 @@ func (c Checker) Replay(ctx context.Context, app *App, code Code) (workflowcheck
 	if err != nil {
 		return workflowcheck.Report{}, fmt.Errorf("write the components of the check: %w", err)
 	}
+	whole, err := c.withSidecar(ctx, code.Pod, app)
+	if err != nil {
+		return workflowcheck.Report{}, err
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	pods := &launcher{Checker: c, whole: code.Pod, fail: fail}
+	pods := &launcher{Checker: c, whole: whole, fail: fail}
 	quiet := func(string, ...any) {} // They describe the sealed sidecar, which the user has not asked for.
 	sealed := workflowcheck.Sealed{
 		Factory: c.Factory, Resources: []string{dir}, TurnTimeout: workflowcheck.DefaultTurnTimeout, Launch: pods.launchWithin(ctx),
@@ -125,6 +132,29 @@ func (c Checker) Replay(ctx context.Context, app *App, code Code) (workflowcheck
 		err = context.Cause(ctx)
 	}
 	return report, err
+}
+
+// withSidecar gives a pod that has no sidecar the one of a running pod, because the relay needs its image.
+func (c Checker) withSidecar(ctx context.Context, pod *corev1.Pod, app *App) (*corev1.Pod, error) {
+	if Container(pod, SidecarContainer) != nil {
+		return pod, nil
+	}
+	running, err := c.Cluster.Clientset.CoreV1().Pods(c.Namespace).Get(ctx, app.pod, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("read the pod %s: %w", app.pod, err)
+	}
+	sidecar := Container(running, SidecarContainer)
+	if sidecar == nil {
+		return nil, fmt.Errorf("the pod %s has no container %s", app.pod, SidecarContainer)
+	}
+	pod = pod.DeepCopy()
+	pod.Spec.InitContainers = append(pod.Spec.InitContainers, *sidecar)
+	for _, secret := range running.Spec.ImagePullSecrets { // The injector may have added one.
+		if !slices.Contains(pod.Spec.ImagePullSecrets, secret) {
+			pod.Spec.ImagePullSecrets = append(pod.Spec.ImagePullSecrets, secret)
+		}
+	}
+	return pod, nil
 }
 
 // writeComponents writes the app's components into a directory, so that the sealed sidecar has stores with their names.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -22,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/inject"
 )
 
 // injectorTimeout is how long a new injector may take to become reachable.
@@ -109,8 +111,9 @@ func (d *Deployment) prepareNodes(ctx context.Context) error {
 	return d.providePullSecret(ctx, images)
 }
 
-// admit returns the pod of a Deployment as the cluster would create it. With the injector down, that pod would have no
-// sidecar.
+// admit returns the pod of a Deployment as the cluster would create it, and fails if the injector does not respond. The
+// result has a sidecar only for a user in the group system:masters. Other users get a warning instead, although the pods
+// of their Deployments will have one.
 func (d *Deployment) admit(ctx context.Context, deployment *unstructured.Unstructured) (*corev1.Pod, error) {
 	var typed appsv1.Deployment
 	if err := projectchart.Convert(deployment.Object, &typed); err != nil {
@@ -118,12 +121,14 @@ func (d *Deployment) admit(ctx context.Context, deployment *unstructured.Unstruc
 	}
 	pod := &corev1.Pod{ObjectMeta: typed.Spec.Template.ObjectMeta, Spec: typed.Spec.Template.Spec}
 	pod.GenerateName = typed.Name + "-"
-	ctx = kubernetes.WithWarnings(ctx, func(string) {}) // Helm's request shows them.
+	isUserIgnored := false
+	// Helm's request shows the other warnings.
+	ctx = kubernetes.WithWarnings(ctx, func(text string) { isUserIgnored = isUserIgnored || strings.Contains(text, inject.NoSidecar) })
 	ctx, cancel := context.WithTimeout(ctx, injectorTimeout)
 	defer cancel()
 	for {
 		admitted, err := d.Cluster.Clientset.CoreV1().Pods(d.Namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		if err == nil && podcheck.Container(admitted, podcheck.SidecarContainer) != nil {
+		if err == nil && (isUserIgnored || podcheck.Container(admitted, podcheck.SidecarContainer) != nil) {
 			return admitted, nil
 		}
 		// A new namespace lacks its service account for a moment, which is a refusal too.

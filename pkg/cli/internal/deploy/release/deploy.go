@@ -89,7 +89,7 @@ func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err 
 	if err != nil {
 		return nil, err
 	}
-	err = d.requirePermissions(ctx, objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "list,create pods",
+	err = d.requirePermissions(ctx, objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "get,list,create pods",
 		"get pods/log", "create pods/portforward", "create,delete jobs.batch")
 	if err != nil {
 		return nil, err
