@@ -147,6 +147,17 @@ func TestValuesOverrideTheDefaults(t *testing.T) {
 	assert.Equal(t, map[string]string{"disk": "ssd", "kubernetes.io/arch": "arm64"}, orders.Spec.Template.Spec.NodeSelector)
 }
 
+func TestAChangedResourceReplacesThePods(t *testing.T) {
+	podWith := func(url string) corev1.PodTemplateSpec {
+		p, err := project(t, files{"resources/c.yaml": component("c", "bindings.http", "{name: url, value: "+url+"}")})
+		require.NoError(t, err)
+		return deployment(t, render(t, p), "orders").Spec.Template
+	}
+	first := podWith("http://a")
+	assert.Equal(t, first, podWith("http://a"))
+	assert.NotEqual(t, first, podWith("http://b"))
+}
+
 func TestTextStaysText(t *testing.T) {
 	const text = "{{ fail \"x\" }} $(HOME) $$ <no value> ' \" \\ : #\n---\nkind: Secret"
 	quoted := `"{{ fail \"x\" }} $(HOME) $$ <no value> ' \" \\ : #\n---\nkind: Secret"`

@@ -75,6 +75,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
+        deploy.dapr.io/resources-checksum: 3a5dab46483b
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -152,6 +153,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
+        deploy.dapr.io/resources-checksum: 3a5dab46483b
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false

@@ -1,3 +1,5 @@
+{{- /* Sidecars reload a changed resource, but only the start of a new pod shows that it works. */}}
+{{- $checksum := include (print .Template.BasePath "/resources.yaml") . | sha256sum | trunc 12 }}
 {{- range $id, $own := .Values.apps }}
 {{- $app := mergeOverwrite (deepCopy $.Values.defaults) $own }}
 {{- $labels := include "labels" (dict "root" $ "name" $id "component" "app") }}
@@ -10,6 +12,7 @@
 {{- $_ := set $annotations "dapr.io/enabled" "true" }}
 {{- $_ := set $annotations "dapr.io/app-id" $id }}
 {{- $_ := set $annotations "kubectl.kubernetes.io/default-container" "app" }}
+{{- $_ := set $annotations "deploy.dapr.io/resources-checksum" $checksum }}
 {{- with $app.port }}{{ $_ := set $annotations "dapr.io/app-port" (toString (int .)) }}{{ end }}
 {{- with $app.envRevision }}{{ $_ := set $annotations "deploy.dapr.io/env-revision" . }}{{ end }}
 {{- range $name, $ours := dict "dapr.io/volume-mounts" "secret-files:/secrets" "dapr.io/env-from-secret" (include "passwords" $) }}
