@@ -35,6 +35,8 @@ type File struct {
 	// Apps lists each app after its dependencies, and otherwise in the order of the file. Those with the same ID are
 	// replicas.
 	Apps []App
+	// EnvFiles has the sorted absolute paths of the envFiles of all apps.
+	EnvFiles []string
 	// Warnings are about the file and its envFiles, such as unknown fields. The apps can run despite them.
 	Warnings []*resource.Error
 	// Dashboard says that "dapr run" starts the dashboard with the apps.
@@ -173,6 +175,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		r.unloadedResources(name, path, content.Common.ResourcesPaths, file.Apps)
 	}
 	file.Apps = r.order(file.Apps)
+	file.EnvFiles = slices.Sorted(maps.Keys(r.envFiles))
 	file.Warnings = slices.Concat(r.Warnings(), r.warnings)
 	return file, r.Err()
 }

@@ -100,6 +100,7 @@ func Of(file *runfile.File, m Machine) (*Project, error) {
 		p.addApp(app, loaded.addConfigurationOf(app))
 	}
 	loaded.finish()
+	p.checkContexts(file.EnvFiles)
 	if len(p.problems) > 0 {
 		return nil, printable.KeepLines(fmt.Errorf("the project cannot be deployed:\n%w", errors.Join(p.problems...)))
 	}

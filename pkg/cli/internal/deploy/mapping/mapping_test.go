@@ -173,6 +173,7 @@ func TestSecretsStayOutOfTheValues(t *testing.T) {
 	p, err := project(t, files{
 		"dapr.yaml":        "version: 1\ncommon: {env: {A: public, B: overridden}}\napps:\n- {appID: orders, appDirPath: ., envFile: .env, resourcesPaths: [resources], env: {C: own}}\n",
 		".env":             "B=secret-1\nC=secret-2\nD=secret-3\n",
+		".dockerignore":    "**/*.env\nvault.json\n",
 		"vault.json":       `{"key": "secret-4"}`,
 		"resources/s.yaml": component("vault", "secretstores.local.file", "{name: secretsFile, value: vault.json}"),
 	})
@@ -183,6 +184,27 @@ func TestSecretsStayOutOfTheValues(t *testing.T) {
 	content, err := p.ReadSecretFiles()
 	require.NoError(t, err)
 	assert.Equal(t, map[string][]byte{"vault.json": []byte(`{"key": "secret-4"}`)}, content)
+}
+
+func TestSecretsStayOutOfTheImages(t *testing.T) {
+	given := files{
+		"dapr.yaml":        "version: 1\napps:\n- {appID: orders, appDirPath: ., envFile: env/production, resourcesPaths: [resources]}\n",
+		"env/production":   "KEY=secret\n",
+		"vault.json":       "{}",
+		"resources/s.yaml": component("vault", "secretstores.local.file", "{name: secretsFile, value: vault.json}"),
+	}
+	_, err := project(t, given)
+	require.ErrorContains(t, err, `add the line "env/production"`)
+	require.ErrorContains(t, err, `add the line "vault.json"`)
+
+	given[".dockerignore"] = "# a comment\n/env\n*.json\n!vault.json\n"
+	_, err = project(t, given)
+	require.ErrorContains(t, err, `add the line "vault.json"`)
+	require.NotContains(t, err.Error(), "production")
+
+	given[".dockerignore"] = "env\n*.json\n"
+	_, err = project(t, given)
+	require.NoError(t, err)
 }
 
 func TestAppsKeepTheirOwnResourcesAndImages(t *testing.T) {
