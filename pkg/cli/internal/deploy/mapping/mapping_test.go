@@ -131,6 +131,16 @@ func TestOwnServersReplaceTheBundledOnes(t *testing.T) {
 	assert.Contains(t, manifest, "name: enableTLS")
 }
 
+func TestNamespacesShareNoTopicsOnAnOwnRedis(t *testing.T) {
+	const namespaced = "name: consumerID\n    value: '{namespace}'"
+	assert.Equal(t, 1, strings.Count(render(t, newProject(t, "python", "linux"), "redis.host=cache:6379"), namespaced))
+
+	p, err := project(t, files{"resources/c.yaml": component("locks", "lock.redis", `{name: redisHost, value: "localhost:6379"}`) +
+		component("events", "pubsub.redis", `{name: redisHost, value: "localhost:6379"}, {name: consumerID, value: mine}`)})
+	require.NoError(t, err)
+	assert.NotContains(t, render(t, p, "redis.host=cache:6379"), namespaced)
+}
+
 func TestValuesOverrideTheDefaults(t *testing.T) {
 	manifest := render(t, newProject(t, "python", "linux"), "defaults.replicas=2", "apps.orders.replicas=0", "apps.orders.drainSeconds=0",
 		"apps.orders.resources.limits.memory=1Gi", "apps.orders.service=ClusterIP", "apps.orders.env.COUNT=7", "architecture=arm64",

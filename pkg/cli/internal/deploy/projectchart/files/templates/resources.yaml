@@ -14,7 +14,13 @@
 {{- range $name, $connection := dict "postgres" $postgres "redis" $redis }}
 {{- range (get $.Values $name).components }}
 {{- $component := deepCopy . }}
-{{- $_ := set $component.spec "metadata" (concat ($component.spec.metadata | default list) $connection) }}
+{{- $settings := $component.spec.metadata | default list }}
+{{- /* Other namespaces may use the same server. The placeholder keeps the topics apart. */}}
+{{- $hasConsumerID := contains `"name":"consumerid"` (toJson $settings | lower) }}
+{{- if and $.Values.redis.host (eq $component.spec.type "pubsub.redis") (not $hasConsumerID) }}
+{{- $settings = append $settings (dict "name" "consumerID" "value" "{namespace}") }}
+{{- end }}
+{{- $_ := set $component.spec "metadata" (concat $settings $connection) }}
 ---
 {{ toYaml $component }}
 {{- end }}
