@@ -45,6 +45,8 @@ type Deployment struct {
 	lacksControlPlane bool
 	// loginAnswers has the user's decision for each registry.
 	loginAnswers map[string]bool
+	// replacedSecrets has the data that each uploaded Secret had before, by its name.
+	replacedSecrets map[string]map[string][]byte
 }
 
 // Run deploys the project, and reports whether the release has changed.
@@ -178,7 +180,7 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 		return false, d.finish(ctx, l, current.Revision, nil)
 	}
 	if err := d.checkUpgrade(ctx, l, next); err != nil {
-		return false, err
+		return false, errors.Join(err, d.undoUpload(ctx))
 	}
 	return true, d.apply(ctx, l, current)
 }

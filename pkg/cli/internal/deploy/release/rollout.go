@@ -99,6 +99,9 @@ func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 	case len(v.unchecked) > 0 && d.confirm("The old code of %s could not be checked. Roll back anyway?", strings.Join(v.unchecked, ", ")) != nil:
 		return fmt.Errorf("%s. %s", stays, byHand)
 	}
+	if err := d.undoUpload(ctx); err != nil {
+		return fmt.Errorf("%s: %w", stays, err)
+	}
 	err = d.step(fmt.Sprintf("Rolling back to revision %d", target), func() error { return d.helm.Rollback(ctx, d.Name, target, d.Timeout) })
 	if err == nil {
 		err = d.await(ctx)

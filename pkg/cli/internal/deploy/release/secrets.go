@@ -103,7 +103,7 @@ func (d *Deployment) upload(ctx context.Context) error {
 			return err
 		}
 		maps.Copy(all, files)
-		if err := d.putOwnSecret(ctx, projectchart.FilesSecret(d.Name), all); err != nil {
+		if err := d.uploadSecret(ctx, projectchart.FilesSecret(d.Name), all); err != nil {
 			return err
 		}
 	}
@@ -112,14 +112,41 @@ func (d *Deployment) upload(ctx context.Context) error {
 		for name, value := range variables {
 			data[name] = []byte(value)
 		}
-		if err := d.putOwnSecret(ctx, projectchart.EnvSecret(d.Name, appID), data); err != nil {
+		if err := d.uploadSecret(ctx, projectchart.EnvSecret(d.Name, appID), data); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// noteEnvRevisions restarts the apps whose variables have changed. A checksum of them would reveal weak passwords.
+// uploadSecret writes a Secret, and remembers what it had.
+func (d *Deployment) uploadSecret(ctx context.Context, name string, data map[string][]byte) error {
+	old, err := d.secretData(ctx, name)
+	if err != nil {
+		return err
+	}
+	if d.replacedSecrets == nil {
+		d.replacedSecrets = make(map[string]map[string][]byte)
+	}
+	d.replacedSecrets[name] = old
+	return d.putOwnSecret(ctx, name, data)
+}
+
+// undoUpload gives the old pods their secrets back. Otherwise a value that crashes the new pods would also crash the old
+// ones at their next restart.
+func (d *Deployment) undoUpload(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Timeout)
+	defer cancel()
+	for name, data := range d.replacedSecrets {
+		if err := d.putOwnSecret(ctx, name, data); err != nil {
+			return fmt.Errorf("restore the former secrets: %w", err)
+		}
+	}
+	return nil
+}
+
+// noteEnvRevisions restarts the apps whose variables or secrets have changed, because an app may read them only at its
+// start. A checksum of them would reveal weak passwords.
 func (d *Deployment) noteEnvRevisions(ctx context.Context) error {
 	for appID := range d.given.Apps {
 		secret, err := d.secret(ctx, d.Namespace, projectchart.EnvSecret(d.Name, appID))
