@@ -200,7 +200,10 @@ func (s *shopStory) withHelm(t *testing.T, c cluster) {
 	image := regexp.MustCompile(`shop: (\S+@sha256:\w+)`).FindStringSubmatch(s.helm(t, "get", "values", "shop"))
 	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, architecture: %s, imagePullSecrets: [dapr-registry]}", image[1],
 		c.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.architecture}")), 0o600))
-	c.dapr(t, s.args("--export", "chart")...)
+	secrets := c.kubectl(t, "get", "secret", "shop-files", "-n", s.name, "-o", "jsonpath={.metadata.resourceVersion}")
+	revisions := filepath.Join(c.home, "revisions.yaml")
+	require.NoError(t, os.WriteFile(revisions, fmt.Appendf(nil, "apps: {billing: {envRevision: %q}, orders: {envRevision: %[1]q}}", secrets), 0o600))
+	c.dapr(t, s.args("--export", "chart", "--values", revisions)...)
 	chart := filepath.Join(c.home, "chart")
 	s.helm(t, "lint", chart, "--strict", "--values", values)
 	require.Equal(t, strings.Fields(s.helm(t, "get", "manifest", "shop")), strings.Fields(s.helm(t, "template", "shop", chart, "--values", values)))

@@ -38,7 +38,7 @@ func (d *Deployment) DryRun(ctx context.Context) (changed bool, err error) {
 		d.UI.Info("It would offer to install the control plane")
 	}
 	if d.UploadSecrets {
-		d.UI.Info("It would upload the local secrets, and restart the apps whose variables change")
+		d.UI.Info("It would upload the local secrets, and restart the apps whose variables or secrets change")
 	}
 	if err := d.noteEnvRevisions(ctx); err != nil {
 		return false, err

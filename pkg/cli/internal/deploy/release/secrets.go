@@ -149,12 +149,18 @@ func (d *Deployment) undoUpload(ctx context.Context) error {
 // start. A checksum of them would reveal weak passwords.
 func (d *Deployment) noteEnvRevisions(ctx context.Context) error {
 	for appID := range d.given.Apps {
-		secret, err := d.secret(ctx, d.Namespace, projectchart.EnvSecret(d.Name, appID))
-		if err != nil {
-			return err
+		var revisions []string
+		for _, name := range []string{projectchart.EnvSecret(d.Name, appID), projectchart.FilesSecret(d.Name)} {
+			secret, err := d.secret(ctx, d.Namespace, name)
+			if err != nil {
+				return err
+			}
+			if secret != nil {
+				revisions = append(revisions, secret.ResourceVersion)
+			}
 		}
-		if secret != nil {
-			d.Values.Put(secret.ResourceVersion, "apps", appID, "envRevision")
+		if len(revisions) > 0 {
+			d.Values.Put(strings.Join(revisions, "-"), "apps", appID, "envRevision")
 		}
 	}
 	return nil
