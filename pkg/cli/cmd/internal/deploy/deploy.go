@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/image"
@@ -66,7 +67,8 @@ files, and needs neither a cluster nor a container engine.`,
 			if err := opts.check(cmd); err != nil {
 				return err
 			}
-			return opts.run(cmd.Context())
+			// Kubernetes' library would log an error for each response that the end of a wait interrupts.
+			return opts.run(logr.NewContext(cmd.Context(), logr.Discard()))
 		},
 	}
 	opts.define(cmd)
