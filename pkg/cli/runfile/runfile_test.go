@@ -118,7 +118,7 @@ apps:
 			Watch:   []string{filepath.Join(node, "a"), filepath.Join(node, "own.yaml")},
 			Restart: runner.RestartOnFailure, DependsOn: map[string]runner.Stage{"cart": runner.Healthy},
 		},
-		Image: "r/node:1", PullPolicy: "Never", CreateService: true,
+		Image: "r/node:1", PullPolicy: "Never", CreateService: true, FileVariables: []string{"SECRET"},
 	}, file.Apps[1])
 	require.Equal(t, App{
 		RunOptions: runner.RunOptions{
