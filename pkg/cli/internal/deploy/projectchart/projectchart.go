@@ -21,8 +21,10 @@ const (
 	EnvAnnotation = "deploy.dapr.io/env-revision"
 	// SecretsDir is where sidecars have the files of FilesSecret.
 	SecretsDir = "/secrets"
-	// PostgresVariable and RedisVariable give sidecars the passwords of the servers.
-	PostgresVariable, RedisVariable = "PROJECT_POSTGRES", "PROJECT_REDIS"
+	// PostgresVariable gives sidecars the password or the connection string of PostgreSQL.
+	PostgresVariable = "PROJECT_POSTGRES"
+	// RedisVariable gives sidecars the password of Redis.
+	RedisVariable = "PROJECT_REDIS"
 )
 
 // Files returns the chart's files.
