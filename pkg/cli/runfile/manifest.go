@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -20,9 +19,6 @@ import (
 
 // Namespace is the Kubernetes namespace in which the apps of a run file run by default.
 const Namespace = "default"
-
-// PodPort is the port that "appPort: 0" stands for in a cluster, where each pod has all ports to itself.
-const PodPort = 8080
 
 // servicePort is the port of an app's Service.
 const servicePort = 80
@@ -39,10 +35,6 @@ func (a App) Manifests() []string {
 func (a App) WriteManifests(configuration string) ([]*unstructured.Unstructured, error) {
 	if a.Image == "" {
 		return nil, errors.New("containerImage is missing: write the container image of the app")
-	}
-	if a.FreeAppPort {
-		a.AppPort = PodPort
-		a.Env = append([]string{"APP_PORT=" + strconv.Itoa(PodPort)}, a.Env...)
 	}
 	objects := []*unstructured.Unstructured{a.deployment(configuration)}
 	if a.CreateService {

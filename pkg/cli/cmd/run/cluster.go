@@ -107,6 +107,9 @@ func (c *clusterApps) manifests(ctx context.Context) ([][]*unstructured.Unstruct
 	var all [][]*unstructured.Unstructured
 	for i, app := range c.apps {
 		app.ClusterNamespace = c.opts.namespace
+		if app.FreeAppPort {
+			c.opts.Status.Warning(`The app %s gets no calls or events, because it has "appPort: 0": write the port of its image, or use "dapr deploy"`, app.AppID)
+		}
 		objects, err := app.WriteManifests(config)
 		if err != nil {
 			return nil, fmt.Errorf("run file %s: apps[%d].%w", c.opts.runFile, i, err)

@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -202,7 +201,7 @@ func (c *Compose) addApp(d *appsv1.Deployment) error {
 	address := fmt.Sprintf("127.0.0.1:%d", portforward.SidecarPort+len(c.Sidecars))
 	ports := []string{fmt.Sprintf("%s:%d", address, portforward.SidecarPort)}
 	if own.Service != "" {
-		ports = append(ports, fmt.Sprintf("127.0.0.1:%d:%d", runfile.PodPort+len(c.Sidecars), own.Port))
+		ports = append(ports, fmt.Sprintf("127.0.0.1:%d:%d", projectchart.AppPort+len(c.Sidecars), own.Port))
 	}
 	c.Sidecars = append(c.Sidecars, address)
 	c.add(network, tree{"image": literal(c.Values.Redis.Image), "entrypoint": []string{"sleep", "infinity"}, "init": true, "ports": ports})

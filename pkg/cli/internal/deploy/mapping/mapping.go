@@ -146,7 +146,7 @@ func (p *Project) addApp(app runfile.App, configuration string) {
 func (p *Project) mapApp(app runfile.App, configuration string) projectchart.App {
 	mapped := projectchart.App{Port: app.AppPort, Env: p.mapVariables(app)}
 	if app.FreeAppPort {
-		mapped.Port = runfile.PodPort
+		mapped.Port = projectchart.AppPort
 		mapped.AssignedPort = cmp.Or(app.AppProtocol, "http") == "http" && !app.AppSSL
 	}
 	// The chart sets the app's port, and the other two only avoid conflicts on one machine.

@@ -19,6 +19,8 @@ const (
 	AppContainer = "app"
 	// EnvAnnotation on an app's pods has the value envRevision.
 	EnvAnnotation = "deploy.dapr.io/env-revision"
+	// AppPort is the port that "appPort: 0" stands for, because each pod has all ports to itself.
+	AppPort = 8080
 	// SecretsDir is where sidecars have the files of FilesSecret.
 	SecretsDir = "/secrets"
 	// PostgresVariable gives sidecars the password or the connection string of PostgreSQL.
