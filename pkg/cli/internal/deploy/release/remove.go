@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/grpc"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -111,6 +112,11 @@ func (r *Release) deleteData(ctx context.Context) error {
 		return fmt.Errorf("nothing was deleted, because the app %s shares the namespace and its jobs: delete the project's jobs with \"dapr jobs delete-all\", "+
 			"and then run \"kubectl delete pvc,secret,lease -n %s -l %s\"", others[0].ID, r.Namespace, projectchart.Selector(r.Name))
 	}
+	jobs, stop, err := r.scheduler(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was deleted, because the project's jobs and reminders are out of reach, so ask the cluster's administrator to run this command: %w", err)
+	}
+	defer stop()
 	yes, err := r.UI.Confirm(fmt.Sprintf("Delete the volumes and Secrets of %s, and all jobs and reminders in the namespace %s? This cannot be undone.", r.Name, r.Namespace))
 	if err != nil {
 		return err
@@ -118,7 +124,7 @@ func (r *Release) deleteData(ctx context.Context) error {
 	if !yes {
 		return errors.New("nothing was deleted")
 	}
-	if err := r.step("Deleting the jobs and reminders", func() error { return r.deleteJobs(ctx) }); err != nil {
+	if err := r.step("Deleting the jobs and reminders", func() error { return r.deleteJobs(ctx, jobs) }); err != nil {
 		return err
 	}
 	// The passwords go last, because no deployment could use a volume without them.
@@ -134,21 +140,21 @@ func (r *Release) deleteData(ctx context.Context) error {
 	})
 }
 
-func (r *Release) deleteJobs(ctx context.Context) error {
+// scheduler connects to the scheduler until stop is called. conn is nil in a cluster without a control plane.
+func (r *Release) scheduler(ctx context.Context) (conn *grpc.ClientConn, stop func(), err error) {
 	namespaces, err := installation.Running(ctx, r.Cluster.Clientset, r.Namespace)
-	if err != nil {
-		return fmt.Errorf("find the scheduler: %w", err)
-	}
-	prefixes, err := schedules.Prefixes(r.Namespace, schedules.All)
 	if err != nil || len(namespaces) == 0 {
+		return nil, func() {}, err
+	}
+	return r.Cluster.Scheduler(ctx, namespaces[0])
+}
+
+func (r *Release) deleteJobs(ctx context.Context, scheduler *grpc.ClientConn) error {
+	prefixes, err := schedules.Prefixes(r.Namespace, schedules.All)
+	if err != nil || scheduler == nil {
 		return err
 	}
-	conn, stop, err := r.Cluster.Scheduler(ctx, namespaces[0])
-	if err != nil {
-		return err
-	}
-	defer stop()
-	_, err = schedules.New(conn).DeleteAll(ctx, prefixes)
+	_, err = schedules.New(scheduler).DeleteAll(ctx, prefixes)
 	return err
 }
 
