@@ -52,7 +52,8 @@ func (e Extension) Covers(place Place, of, name string) bool {
 	}
 	return slices.ContainsFunc(e.Names, func(own string) bool {
 		isBelow := strings.HasPrefix(name, own+".") || strings.HasPrefix(name, own+"[]")
-		return strings.EqualFold(own, name) || place == InField && isBelow
+		isInField := place == InField && isBelow
+		return strings.EqualFold(own, name) || isInField
 	})
 }
 

@@ -84,7 +84,8 @@ func forgetCrashes(apps []RunOptions) {
 // would find nothing wrong once the last app has crashed.
 func (t *together) keepCrashes() {
 	for _, m := range t.latest {
-		hasCrashed := m.result.sidecarCrash != "" || m.result.complete && m.result.code != 0 || m.failedStarts > 0
+		appHasFailed := m.result.complete && m.result.code != 0
+		hasCrashed := m.result.sidecarCrash != "" || appHasFailed || m.failedStarts > 0
 		if hasCrashed && !m.stopped {
 			_ = inactiveapps.KeepCrash(m.options.Layout, t.describe(&m.options, m.absence())) // the logs may be read-only
 		}

@@ -107,7 +107,10 @@ func (all ignoreRules) matches(name, relative string, isDir bool) bool {
 			return !r.negated
 		}
 	}
-	return name == all.runFile || isBuildOutput(name) && !all.runsFrom(name)
+	if name == all.runFile {
+		return true
+	}
+	return isBuildOutput(name) && !all.runsFrom(name)
 }
 
 // runsFrom reports whether the command names a path in a directory, as "java -jar target/app.jar" does. Such an app is built

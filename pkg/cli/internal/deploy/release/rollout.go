@@ -200,6 +200,7 @@ func (d *Deployment) newestPods(ctx context.Context) []corev1.Pod {
 			return set.Status.ObservedGeneration >= set.Generation && pod.Labels[appsv1.StatefulSetRevisionLabel] == set.Status.UpdateRevision
 		})
 		hasFailed := pod.Status.Phase == corev1.PodFailed // Its controller replaces a pod that was evicted.
-		return hasFailed || !ofApp && !ofServer
+		isNewest := ofApp || ofServer
+		return hasFailed || !isNewest
 	})
 }

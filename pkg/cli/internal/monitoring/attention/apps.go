@@ -108,7 +108,8 @@ func isInTime(s traffic.Sidecar) bool {
 	if s.History.Due.IsZero() {
 		return hasJustGone || isRecent(s.Started)
 	}
-	return s.History.InTime(time.Now()) || s.History.Up && hasJustGone
+	mayRestart := s.History.Up && hasJustGone
+	return s.History.InTime(time.Now()) || mayRestart
 }
 
 func hasOutage(s traffic.Sidecar) bool {
@@ -299,7 +300,8 @@ func hasFailed(a inactiveapps.App) bool {
 	if a.Restarts && a.RunEnded.IsZero() {
 		return a.History.Loops(time.Now())
 	}
-	return a.Broken || !a.Stopped && a.ExitCode != 0
+	hasCrashed := !a.Stopped && a.ExitCode != 0
+	return a.Broken || hasCrashed
 }
 
 // noteFailedReplicas keeps an app from looking healthy after it has lost a replica of its run file.
