@@ -48,7 +48,7 @@ func TestACommandOfAnotherUserIsExplained(t *testing.T) {
 		"exit 7":                                    "^the command has exited with code 7 before it has connected a workflow worker$",
 	} {
 		source := Source{Instances: make([]Instance, 1)}
-		_, err := Run(t.Context(), source, "127.0.0.1:0", asNobody(script), Options{StartTimeout: 20 * time.Second, Progress: func(int, int, int) {}})
+		_, err := Run(t.Context(), source, "127.0.0.1:0", onThisMachine(asNobody(script)), Options{StartTimeout: 20 * time.Second, Progress: func(int, int, int) {}})
 		require.Error(t, err)
 		require.Regexp(t, want, err.Error(), script)
 	}
