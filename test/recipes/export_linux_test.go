@@ -26,9 +26,15 @@ func TestComposeExport(t *testing.T) {
 		dapr deploy -f shop --export shop/compose --format compose --upload-secrets`, bin)
 	e.ProvideBases(t, filepath.Join(dir, "shop/Dockerfile"))
 	p := e.Up(t, filepath.Join(dir, "shop/compose"))
-	require.Equal(t, text+"\n${1}$$ $(x)", p.Compose(t, "exec", "-T", "orders", "printenv", "HIDDEN", "SHOWN"))
-	_, err := p.TryCompose("exec", "-T", "orders", "test", "!", "-e", "/app/compose/.dapr")
-	require.NoError(t, err, "the export's secrets are not in the image")
+	inApp := func(expression string) string {
+		t.Helper()
+		return p.Compose(t, "exec", "-T", "orders", "python", "-c", "import os; print("+expression+")")
+	}
+	require.Equal(t, text, inApp("os.environ['HIDDEN']"))
+	require.Equal(t, "${1}$$ $(x)", inApp("os.environ['SHOWN']"))
+	require.Equal(t, "True", inApp("os.path.exists('/app/orders.py')"))
+	require.DirExists(t, filepath.Join(dir, "shop/compose/.dapr"))
+	require.Equal(t, "False", inApp("os.path.exists('/app/compose/.dapr')"), "the export's secrets are not in the image")
 
 	await := func(path, body, want string) {
 		t.Helper()
