@@ -85,8 +85,7 @@ func acceptAll(ctx context.Context, l net.Listener, handle func(net.Conn)) error
 	}
 }
 
-// nextUser returns a waiting connection that is alive. When one connection of a port forward fails, as it does before the
-// relay listens, the kubelet closes all others too.
+// nextUser returns a waiting connection that is alive. Those of a port forward that has broken are not.
 func nextUser(ctx context.Context, users <-chan net.Conn) (net.Conn, error) {
 	for {
 		select {
@@ -102,16 +101,26 @@ func nextUser(ctx context.Context, users <-chan net.Conn) (net.Conn, error) {
 	}
 }
 
-// Offer makes a server available at a port of the pod, until ctx ends. control connects to ControlPort, and may fail
-// while the pod starts.
-func Offer(ctx context.Context, control Dial, port uint16, server Dial) {
+// Offer makes a server available at a port of the pod, until ctx ends. open returns a new way to ControlPort that lasts
+// as long as its context. That way may fail while the pod starts, and is not used again: a node that has refused one
+// connection of a port forward can leave the next ones without a response, for longer than Go's SDK waits for its sidecar.
+func Offer(ctx context.Context, open func(context.Context) Dial, port uint16, server Dial) {
+	for ctx.Err() == nil {
+		offerUntilFailure(ctx, open, port, server)
+		backoff.Sleep(ctx, redialInterval)
+	}
+}
+
+func offerUntilFailure(ctx context.Context, open func(context.Context) Dial, port uint16, server Dial) {
+	ctx, cancel := context.WithCancel(ctx)
 	var relaying sync.WaitGroup
 	defer relaying.Wait()
-	for ctx.Err() == nil {
+	defer cancel()
+	control := open(ctx)
+	for {
 		program, err := await(ctx, control, port)
 		if err != nil {
-			backoff.Sleep(ctx, redialInterval)
-			continue
+			return
 		}
 		relaying.Go(func() { Splice(ctx, program, server) })
 	}

@@ -46,11 +46,18 @@ func TestEachPortLeadsToItsServer(t *testing.T) {
 		require.NoError(t, dead.Close())
 	}
 	var attempts atomic.Int32
-	toStartingPod := func(ctx context.Context) (net.Conn, error) {
-		if attempts.Add(1) <= 2 {
+	toStartingPod := func(context.Context) relay.Dial {
+		if attempts.Add(1) > 2 {
+			return dialer(control.Addr().String())
+		}
+		var refused atomic.Bool
+		return func(ctx context.Context) (net.Conn, error) {
+			if refused.Swap(true) {
+				t.Error("a way that has failed is used again")
+				return dialer(control.Addr().String())(ctx)
+			}
 			return nil, io.EOF
 		}
-		return dialer(control.Addr().String())(ctx)
 	}
 	for port := range listeners {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

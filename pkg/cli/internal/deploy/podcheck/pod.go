@@ -222,10 +222,13 @@ func endOf(pod *corev1.Pod, container string) *corev1.ContainerStateTerminated {
 }
 
 func (s *start) offerServers(ctx context.Context, pod string) {
-	forward := portforward.New(s.Cluster.Config(), s.Namespace, pod)
-	context.AfterFunc(ctx, forward.Close)
+	open := func(ctx context.Context) relay.Dial {
+		forward := portforward.New(s.Cluster.Config(), s.Namespace, pod)
+		context.AfterFunc(ctx, forward.Close)
+		return forward.To(relay.ControlPort)
+	}
 	for port, address := range s.servers {
 		server := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", address) }
-		s.running.Go(func() { relay.Offer(ctx, forward.To(relay.ControlPort), port, server) })
+		s.running.Go(func() { relay.Offer(ctx, open, port, server) })
 	}
 }
