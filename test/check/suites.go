@@ -64,6 +64,7 @@ var suites = []suite{
 	{dir: "test/regressions", second: true, target: "test-regressions", race: never, left: "the comparison with the previous release"},
 	{dir: "test/placement", full: "has many hosts"},
 	{dir: "test/portable"},
+	{dir: "test/resourcechecks"},
 	{dir: "test/rediscompat"},
 
 	{dir: "cmd/..."},

@@ -15,7 +15,7 @@ const (
 	never
 )
 
-// checks is the list. A test gives a sample of each entry to "dapr lint" and to a sidecar, and expects both to report it.
+// checks is the list. test/resourcechecks gives a sample of each entry to "dapr lint" and to a sidecar, and expects both to report it.
 var checks = []struct {
 	name      string
 	inSidecar moment

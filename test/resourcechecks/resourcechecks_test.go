@@ -1,8 +1,10 @@
-package resourcecheck_test
+// Package resourcechecks_test gives the same mistakes to "dapr lint" and to a sidecar.
+package resourcechecks_test
 
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -18,7 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resourcecheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
@@ -125,7 +126,10 @@ var samples = map[string]sample{
 }
 
 func TestLintAndSidecarReportTheSame(t *testing.T) {
-	checks := resourcecheck.InSidecar()
+	text, err := os.ReadFile("../../pkg/internal/settings/resourcecheck/testdata/checks.json")
+	require.NoError(t, err)
+	var checks map[string]bool
+	require.NoError(t, json.Unmarshal(text, &checks))
 	require.Len(t, samples, len(checks))
 	for name, inSidecar := range checks {
 		t.Run(name, func(t *testing.T) {
