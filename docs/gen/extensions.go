@@ -28,7 +28,8 @@ func migration(root fs.FS) ([]byte, error) {
 		if e.Remedy != "" {
 			remedy = strings.ToUpper(e.Remedy[:1]) + e.Remedy[1:]
 		}
-		fmt.Fprintf(&b, "| [%s](%s): `%s` | %s | %s |\n", e.Feature, e.Link, strings.Join(shortNames(e), "`, `"), e.InDapr, remedy)
+		link := strings.TrimPrefix("../"+e.Link, "../guide/") // The table is in a guide.
+		fmt.Fprintf(&b, "| [%s](%s): `%s` | %s | %s |\n", e.Feature, link, strings.Join(shortNames(e), "`, `"), e.InDapr, remedy)
 	}
 	b.WriteString("\n")
 	return table.ReplaceAllFunc(page, func(old []byte) []byte {

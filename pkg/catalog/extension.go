@@ -27,7 +27,7 @@ const (
 
 // Extension describes a feature that Dapr 1.19 does not have. Its texts are Markdown.
 type Extension struct {
-	// Feature is a short name, and Link its page, relative to docs/guide.
+	// Feature is a short name, and Link its page, relative to the directory docs.
 	Feature, Link string
 	Place         Place
 	// Of is the kind of resource for InField, and the types for InSetting, separated by spaces. A * stands for any text.
