@@ -33,7 +33,8 @@ var notInRepository = []string{
 	// What a build, a test or a maintainer generates.
 	".cache/", "bin/", "dist/", "testdata/fuzz", "install/release.pub", "Runtime_",
 	// Stored data.
-	"dapr.io/", ".dapr/project", "data/local/", "run/*", "logs/*", "leadership/", "notes/", "sSTATUS", "nHASH", "exports-v1/", "schedulerLineage",
+	"dapr.io/", "deploy.dapr.io/", ".dapr/project", "data/local/", "run/*", "logs/*", "logs/steps/",
+	"leadership/", "notes/", "sSTATUS", "nHASH", "exports-v1/", "schedulerLineage",
 }
 
 // The check uses tokens instead of types, to be quick. It finds a name that is gone, but not a method that has moved to
