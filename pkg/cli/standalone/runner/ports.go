@@ -138,9 +138,12 @@ func loopback() string {
 	return "127.0.0.1,::1"
 }
 
-// listenHosts returns ListenAddresses as a list without brackets.
+// listenHosts returns ListenAddresses as a list without brackets. Before Complete, it may have only an empty host.
 func (o *RunOptions) listenHosts() []string {
 	hosts := spelling.List(o.ListenAddresses)
+	if len(hosts) == 0 {
+		return []string{""}
+	}
 	for i, host := range hosts {
 		hosts[i] = strings.Trim(host, "[]")
 	}
