@@ -29,13 +29,18 @@ const watchdogBuffer = 256 << 10
 // socket. The end of the socket tells the watchdog that this process has ended. A watchdog that has died is replaced
 // when the next message is due.
 type Session struct {
-	command, env []string
-
 	// mu keeps the parts of a message together, and protects the fields below.
 	mu       sync.Mutex
 	watchdog *exec.Cmd
 	socket   *net.UnixConn
-	// runs and outputs are what the watchdog has been told, by their IDs. If it dies, its successor gets them.
+	// The pointer keeps Session comparable, as programs may expect.
+	*handover
+}
+
+// handover is what the successor of a dead watchdog needs.
+type handover struct {
+	command, env []string
+	// runs and outputs are what the watchdog has been told, by their IDs.
 	runs    map[string]Footprint
 	outputs map[string]*os.File
 }
@@ -54,7 +59,7 @@ type message struct {
 func NewSession(watchdog, env []string) (*Session, error) {
 	// Without a marker, the watchdog belongs to no run and is not ended with it.
 	_, env = TakeMarker(env)
-	s := &Session{command: watchdog, env: env, runs: make(map[string]Footprint), outputs: make(map[string]*os.File)}
+	s := &Session{handover: &handover{command: watchdog, env: env, runs: make(map[string]Footprint), outputs: make(map[string]*os.File)}}
 	if err := s.startWatchdog(); err != nil {
 		return nil, err
 	}

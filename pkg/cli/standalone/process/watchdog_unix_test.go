@@ -26,7 +26,7 @@ func TestTheWatchdogHasOnlyTheOutputsOfRunningPrograms(t *testing.T) {
 			ours, theirs, err := socketPair()
 			require.NoError(t, err)
 			defer theirs.Close()
-			s, err := NewSupervisor(Footprint{Run: "run"}, &Session{socket: ours, runs: map[string]Footprint{}, outputs: map[string]*os.File{}})
+			s, err := NewSupervisor(Footprint{Run: "run"}, &Session{socket: ours, handover: &handover{runs: map[string]Footprint{}, outputs: map[string]*os.File{}}})
 			require.NoError(t, err)
 			for range 3 {
 				p, err := launch(s, exec.Command("true"))
