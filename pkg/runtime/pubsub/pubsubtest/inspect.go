@@ -184,7 +184,7 @@ func replay(t *testing.T, spec component.Spec) {
 	events, ids := a.peek(t, "of=dead-letters&topic="+topic)
 	require.Equal(t, []string{"a", "b", "c", "d"}, ids)
 	require.Equal(t, trace, events[0].TraceID)
-	require.Equal(t, &topicapi.Origin{AppID: "first", Topic: topic, Reason: "POST /look.r responded with 500"}, events[0].Origin)
+	require.Equal(t, &topicapi.Origin{AppID: "first", Topic: topic, Reason: "POST /look.r responded with 500", Attempts: 1}, events[0].Origin)
 
 	done, failed := a.replay(t, topicapi.Replay{Topic: topic})
 	require.Empty(t, done)
