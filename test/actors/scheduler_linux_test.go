@@ -61,7 +61,10 @@ func TestSchedulerOnADiskThatOthersFill(t *testing.T) {
 		return err
 	}
 
+	// On a disk that is only nearly full, the scheduler would begin a defragmentation, which then finds no space.
+	s.Signal(syscall.SIGSTOP)
 	makeRoom := smalldisk.Fill(t, disk)
+	s.Signal(syscall.SIGCONT)
 	err := s.schedule(shopJob("refused"), "1h", 0)
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 	require.ErrorContains(t, err, "--etcd-data-dir "+disk+", or free some space there")
@@ -76,7 +79,7 @@ func TestSchedulerOnADiskThatOthersFill(t *testing.T) {
 	// etcd's next snapshot needs a new file.
 	for deleteFirst() == nil {
 		require.Greater(t, len(kept), 1, "the disk has room for a snapshot")
-		smalldisk.Fill(t, disk) // A defragmentation that began before the disk was full frees some pages.
+		smalldisk.Fill(t, disk) // in case etcd has removed a file
 	}
 	full := "the disk of " + disk + "/s0.etcd is full; free some space there"
 	s.waitHealth(full)
