@@ -123,6 +123,8 @@ func TestWatchFollowsLinks(t *testing.T) {
 	if err := os.Symlink(target, filepath.Join(dir, "c.yaml")); err != nil {
 		t.Skip("no symbolic links here:", err)
 	}
+	// Emacs keeps a dangling link beside each unsaved file. On macOS, the watcher opens each entry of a directory.
+	require.NoError(t, os.Symlink("user@host.1", filepath.Join(dir, ".#c.yaml")))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	calls := 0

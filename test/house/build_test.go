@@ -70,3 +70,8 @@ func requiredModules(t *testing.T, name string) map[string]string {
 func TestGoJoseHasItsSecurityFixes(t *testing.T) {
 	require.GreaterOrEqual(t, semver.Compare(requiredModules(t, "go.mod")["github.com/go-jose/go-jose/v4"], "v4.1.6"), 0)
 }
+
+// On macOS, older versions of fsnotify cannot watch a directory that has a dangling link.
+func TestFsnotifySkipsDanglingLinks(t *testing.T) {
+	require.GreaterOrEqual(t, semver.Compare(requiredModules(t, "go.mod")["github.com/fsnotify/fsnotify"], "v1.10.0"), 0)
+}

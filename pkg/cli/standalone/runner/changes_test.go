@@ -82,3 +82,24 @@ func TestSavingTheRunFileRestartsNoApp(t *testing.T) {
 		require.Equal(t, filepath.Join(dir, "app.js"), <-changes)
 	})
 }
+
+// Emacs keeps such a link beside each unsaved file. On macOS, the watcher opens each entry of a directory.
+func TestADanglingLinkDoesNotStopTheWatch(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "app.js")
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	require.NoError(t, os.Symlink("user@host.1", filepath.Join(dir, ".#app.js")))
+	ignore, err := newIgnoreRules(dir, nil)
+	require.NoError(t, err)
+	changes := make(chan string)
+	stop := watchChanges(t.Context(), []string{dir}, ignore, changes, func(err error) { t.Error(err) })
+	defer stop()
+	require.NoError(t, os.WriteFile(file, []byte("changed"), 0o600))
+	select {
+	case name := <-changes:
+		require.Equal(t, file, name)
+	case <-time.After(patience):
+		require.FailNow(t, "no change")
+	}
+}
