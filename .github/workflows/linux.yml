@@ -30,6 +30,7 @@ jobs:
       options: --privileged --init
       volumes:
         - /tmp
+        - /lib/modules:/lib/modules:ro # the cluster loads br_netfilter into the runner's kernel
         - /usr/local/lib/android:/unused/android
         - /usr/share/dotnet:/unused/dotnet
         - /usr/local/.ghcup:/unused/haskell

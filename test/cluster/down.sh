@@ -17,12 +17,5 @@ for _ in $(seq 50); do
 	sleep 0.1
 done
 [ -e "$KONE_DIR/sysctl.saved" ] && while read -r f v; do echo "$v" > "$f"; done < "$KONE_DIR/sysctl.saved"
-# what is left of the cgroups, deepest first
-for _ in 1 2 3 4 5; do
-	find /sys/fs/cgroup -mindepth 2 -maxdepth 2 -type d -name "kone-$KONE_PORT-*" 2>/dev/null | while read -r d; do
-		find "$d" -depth -type d -exec rmdir {} + 2>/dev/null
-	done
-	[ -z "$(find /sys/fs/cgroup -mindepth 2 -maxdepth 2 -type d -name "kone-$KONE_PORT-*" 2>/dev/null)" ] && break
-	sleep 0.2
-done
+"$(dirname "$(readlink -f "$0")")/host.sh" remove-cgroups "kone-$KONE_PORT-*"
 rm -rf "$KONE_DIR"

@@ -41,6 +41,18 @@ own_mounts() {
 
 # All of the node's servers and pods are below one group.
 own_cgroups() {
+	if [ -e /sys/fs/cgroup/cgroup.controllers ]; then own_cgroups_v2; else own_cgroups_v1; fi
+}
+
+# The group gets its controllers from "host.sh enable-cgroups". It can pass them on only if it has no processes itself.
+own_cgroups_v2() {
+	local group=/sys/fs/cgroup/$cg
+	mkdir -p "$group/system"
+	sed -E 's/[^ ]+/+&/g' "$group/cgroup.controllers" > "$group/cgroup.subtree_control"
+	echo 0 > "$group/system/cgroup.procs"
+}
+
+own_cgroups_v1() {
 	local c d f
 	for c in /sys/fs/cgroup/*; do
 		[ -w "$c/cgroup.procs" ] || continue

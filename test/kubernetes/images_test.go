@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -128,9 +129,12 @@ func goarch(t testing.TB) string {
 	return strings.TrimSpace(string(out))
 }
 
+// addNode copies the Node.js that is in PATH. It asks that for its executable, because a version manager puts a script there.
 func (f *files) addNode() {
 	f.t.Helper()
-	f.program(find(f.t, "/usr/bin/node"), "/usr/bin/node")
+	out, err := exec.Command("node", "--print", "process.execPath").Output()
+	require.NoError(f.t, err, "run .ci/deps apps")
+	f.program(strings.TrimSpace(string(out)), "/usr/bin/node")
 	if _, err := os.Stat("/usr/share/nodejs"); err == nil {
 		f.directory("/usr/share/nodejs", "/usr/share/nodejs") // Debian keeps parts of Node outside it
 	}
@@ -167,11 +171,13 @@ func (c cluster) loadApps(t *testing.T) {
 // loadRedis imports the image of Redis into the node.
 func (c cluster) loadRedis(t *testing.T) {
 	t.Helper()
-	if strings.Contains(c.images(t), "docker.io/library/redis:7") {
+	if slices.Contains(strings.Fields(c.images(t)), "docker.io/library/redis:7") {
 		return // another test has loaded it
 	}
+	server, err := exec.LookPath("redis-server")
+	require.NoError(t, err, "run .ci/deps apps")
 	redis := newFiles(t)
-	redis.program(find(t, "/usr/bin/redis-server"), "/usr/bin/redis-server")
+	redis.program(server, "/usr/bin/redis-server")
 	redis.add("../../LICENSE", "/app/LICENSE") // creates the working directory
 	c.load(t, redis.save("docker.io/library/redis:7", "/usr/bin/redis-server"))
 }

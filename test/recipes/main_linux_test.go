@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/helpers/dockerengine"
 	"github.com/hyperdapr/dapr/test/helpers/programs"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
@@ -36,6 +37,9 @@ func TestMain(m *testing.M) {
 }
 
 func runIsolated() error {
+	if err := dockerengine.EnableCgroups(root); err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "recipes")
 	if err != nil {
 		return err

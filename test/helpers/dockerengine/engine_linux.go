@@ -53,6 +53,7 @@ func Start(tb testing.TB, root string) *Engine {
 	plugins := filepath.Join(e.ConfigDir(), "cli-plugins")
 	must(tb, os.MkdirAll(plugins, 0o700))
 	must(tb, os.Symlink(compose, filepath.Join(plugins, "docker-compose")))
+	must(tb, EnableCgroups(root))
 	tb.Cleanup(func() { e.powerOff(tb) })
 	e.boot(tb)
 	return e
@@ -107,15 +108,16 @@ func (e *Engine) powerOff(tb testing.TB) {
 	}
 	e.power.Close()
 	<-e.exited
-	// With cgroup v1, each controller has a hierarchy of its own.
-	groups, err := filepath.Glob("/sys/fs/cgroup/*/" + e.cgroup())
-	must(tb, err)
-	for _, group := range append(groups, "/sys/fs/cgroup/"+e.cgroup()) {
-		eventually.NoError(tb, eventually.Limit, func() error {
-			_, err := output(exec.Command("sh", "-c", `[ ! -d "$0" ] || find "$0" -type d -delete`, group))
-			return err
-		})
-	}
+	must(tb, host(e.root, "remove-cgroups", e.cgroup()))
+}
+
+// EnableCgroups makes the controllers of cgroup v2 available to engines. [Start] does that too, but in a container it
+// must see all processes. So a test that runs in a PID namespace of its own calls this function before it enters that.
+func EnableCgroups(root string) error { return host(root, "enable-cgroups") }
+
+func host(root string, args ...string) error {
+	_, err := output(exec.Command(filepath.Join(root, "test/cluster/host.sh"), args...))
+	return err
 }
 
 // ConfigDir returns the clients' DOCKER_CONFIG, in which "docker login" writes config.json.
