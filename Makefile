@@ -72,9 +72,12 @@ payload: $(call installed,$(HOST)) $(LICENSES) $(if $(HOST:linux_%=),payload-lin
 payload-%: programs-%
 	$(RUN) ./embed/pack $(PACK) -version $(VERSION) -licenses $(LICENSES) -out embed/payload/$* $(patsubst %,bin/$*/%$(if $(*:windows_%=),,.exe),$(call installed,$*))
 
+# These generated clients only wait for a network. Without inlining, the image of a release is about 3 MB smaller.
+NOT_INLINED := github.com/aws/aws-sdk-go-v2/service github.com/Azure/azure-sdk-for-go cloud.google.com google.golang.org/api k8s.io/api k8s.io/client-go
+
 # "dapr image" looks for programs in directories with these names.
 programs-%: $(LICENSES)
-	GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*)) $(GOBUILD) -o bin/$*/ $(addprefix ./cmd/,$(call installed,$*))
+	GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*)) $(GOBUILD) $(NOT_INLINED:%=-gcflags='%/...=-dwarf=false -l') -o bin/$*/ $(addprefix ./cmd/,$(call installed,$*))
 	cp $(LICENSES) bin/$*/
 
 $(LICENSES): go.mod go.sum $(wildcard pkg/cli/dashboard/assets/third_party/*/VERSION)
@@ -225,7 +228,7 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 	@test/demo/build.sh env $(GOBUILD) -v -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
 	test/demo/demo.sh .cache/demo
 
-bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTORY installs Restate and DBOS there, and compares with them too
+bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTORY also compares with Restate, Temporal and DBOS
 	$(RUN) ./test/bench
 	@.ci/deps test servers bench baseline regressions
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench

@@ -43,6 +43,7 @@ release: release-files ## publish a release of the current tag (see docs/contrib
 # With DRAFT=1, the release on GitHub stays a draft.
 release-files:
 	@test $(VERSION) != edge || { echo "the current commit has no tag: create one, such as v1.2.3 (see docs/contributing/releasing.md)" >&2; exit 1; }
+	@test -n '$(SIGNING_KEY)' || test ! -e install/release.pub || { echo "the install scripts would reject an unsigned release: set SIGNING_KEY to the private key of install/release.pub" >&2; exit 1; }
 	@$(MAKE) --no-print-directory release-snapshot
 	@$(MAKE) --no-print-directory vulncheck
 	@$(MAKE) --no-print-directory release-push
@@ -51,7 +52,7 @@ release-files:
 release-snapshot: ## build all files of a release into dist/, without publishing them
 	@.ci/deps release
 	rm -rf bin/share bin/release $(LICENSES) $(PLATFORMS:%=bin/%) embed/payload/*_*
-	@$(MAKE) --no-print-directory release-parts VERSION=$(RELEASE) PACK=-small
+	@$(MAKE) --no-print-directory release-parts VERSION=$(RELEASE) PACK='-small -zstd .cache/bin/zstd'
 	@$(MAKE) --no-print-directory goreleaser VERSION=$(RELEASE) SNAPSHOT=--snapshot
 	TARGETS='$(TARGETS)' VERSION=$(RELEASE) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 1h -v -run TestRelease ./test/release
 
@@ -88,8 +89,4 @@ release-image: $(IMAGE_TARGETS:%=programs-%)
 release-parts: $(TARGETS:%=payload-%) release-image
 	$(RUN) ./docs/man -version $(VERSION) -date $(firstword $(subst T, ,$(COMMIT_TIME))) -out bin/share
 	$(RUN) ./embed/packchart -version $(VERSION) -image "$$(sed -n 1p $(IMAGE))" -time $(COMMIT_TIME) -out bin/release/dapr_chart.tgz
-	cp install/install.* bin/release/
-ifneq ($(SIGNING_KEY),)
-	key=$$(openssl pkey -in '$(SIGNING_KEY)' -pubout -outform DER | openssl base64 -A) && \
-		sed -i "s|^public_key=.*|public_key='$$key'|; s|publicKey = '.*|publicKey = '$$key'|" bin/release/install.*
-endif
+	install/stage-scripts.sh bin/release '$(SIGNING_KEY)'

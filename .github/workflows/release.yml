@@ -50,6 +50,9 @@ jobs:
           go-version: "~1.26.10" # earlier patch releases have known vulnerabilities
           check-latest: true # govulncheck refuses an outdated standard library
           cache: false # other workflows write the cache
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
       - name: Make room for the builds of six platforms
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
       - run: .ci/deps release vulncheck

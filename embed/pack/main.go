@@ -42,13 +42,18 @@ func run(args []string, errOut io.Writer) error {
 	licences := flags.String("licenses", "", "file with the licences of the programs (required)")
 	out := flags.String("out", "", "directory to write to (required)")
 	small := flags.Bool("small", false, "compress with the program zstd: the result is smaller, but unpacking it needs more memory")
+	program := flags.String("zstd", "zstd", "the program for -small; the result depends on its version")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if *out == "" || *licences == "" || flags.NArg() == 0 {
 		return errors.New("-out, -licenses and at least one program are required")
 	}
-	if err := pack(*out, *version, *small, flags.Args()); err != nil {
+	method := compress
+	if *small {
+		method = func(file string, data []byte) error { return compressSmall(*program, file, data) }
+	}
+	if err := pack(*out, *version, method, flags.Args()); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(*licences)
@@ -58,7 +63,7 @@ func run(args []string, errOut io.Writer) error {
 	return compress(filepath.Join(*out, embed.LicencesFile), text)
 }
 
-func pack(out, version string, small bool, files []string) error {
+func pack(out, version string, method func(file string, data []byte) error, files []string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
@@ -85,10 +90,6 @@ func pack(out, version string, small bool, files []string) error {
 	}
 	manifest.Checksum, err = embed.Checksum(os.DirFS(out), embed.ProgramsFile)
 	if err != nil || manifest.Checksum != old.Checksum || !slices.Equal(old.Programs, manifest.Programs) {
-		method := compress
-		if small {
-			method = compressSmall
-		}
 		if err := method(filepath.Join(out, embed.ProgramsFile), all); err != nil {
 			return err
 		}
@@ -118,9 +119,9 @@ func compress(file string, data []byte) error {
 	return atomicfile.WriteFile(file, w.EncodeAll(data, nil), 0o644)
 }
 
-func compressSmall(file string, data []byte) error {
-	// A window of 256 MiB spans all programs. The level 9 is eight times as fast, but leaves the largest archive at its limit.
-	cmd := exec.Command("zstd", "-16", "--long=28", "-T2", "--stdout", "--quiet")
+func compressSmall(program, file string, data []byte) error {
+	// A window of 256 MiB spans all programs. Faster levels leave the largest archive above its limit.
+	cmd := exec.Command(program, "-19", "--long=28", "-T2", "--stdout", "--quiet")
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(data), os.Stderr
 	packed, err := cmd.Output()
 	if err != nil {

@@ -28,14 +28,20 @@ func TestPack(t *testing.T) {
 
 // Releases use another program to compress.
 func TestPackSmall(t *testing.T) {
-	if _, err := exec.LookPath("zstd"); err != nil {
+	zstd, err := exec.LookPath("zstd")
+	if err != nil {
 		t.Skip(err) // only releases need it
 	}
 	out := t.TempDir()
 	content := strings.Repeat("program ", 1000)
 	program := filepath.Join(t.TempDir(), "daprd")
 	require.NoError(t, os.WriteFile(program, []byte(content), 0o755))
-	require.NoError(t, run([]string{"-small", "-version", "1.2.3", "-licenses", licences(t), "-out", out, program}, io.Discard))
+	args := []string{"-small", "-version", "1.2.3", "-licenses", licences(t), "-out", out, program}
+
+	missing := filepath.Join(t.TempDir(), "zstd")
+	require.ErrorContains(t, run(append([]string{"-zstd", missing}, args...), io.Discard), missing, "the zstd in PATH must not replace it")
+
+	require.NoError(t, run(append([]string{"-zstd", zstd}, args...), io.Discard))
 	check(t, out, content)
 }
 

@@ -135,3 +135,17 @@ func TestActionsArePinned(t *testing.T) {
 		}
 	}
 }
+
+// The bytes of a release depend on the version of zstd, so that of the runner or of a user must not be used.
+func TestReleaseHasAPinnedCompressor(t *testing.T) {
+	assert.Contains(t, read(t, filepath.Join(root, "install", "release.mk")), "-small -zstd .cache/bin/zstd")
+	deps := read(t, filepath.Join(root, ".ci", "deps"))
+	assert.Regexp(t, `(?m)^zstd=\d+\.\d+\.\d+\b`, deps)
+	assert.Contains(t, deps, "pinned_tool zstd $zstd\n")
+
+	w := releaseWorkflow(t)
+	build, installs := w.find(t, ".ci/deps release")
+	name, step := w.find(t, "setup-micromamba")
+	assert.Equal(t, build, name)
+	assert.Less(t, step, installs)
+}
