@@ -26,6 +26,7 @@ updates:
     directories:
       - /pkg/cli/internal/starter/_templates/javascript
       - /samples/carts
+      - /docs/site
       - /samples/checkout
       - /samples/hello/node
       - /samples/patterns/typescript
@@ -47,6 +48,69 @@ updates:
         patterns: ["*"]
       npm-security:
         applies-to: security-updates
+        patterns: ["*"]
+
+  # These are the other projects of "dapr new". Their SDKs stay at the minor version that the manual names.
+  - package-ecosystem: gomod
+    # A test requires that go.mod and go.sum are then copied into the template.
+    directory: /test/starter/gomodule
+    schedule:
+      interval: monthly
+    cooldown:
+      default-days: 7
+    commit-message:
+      prefix: deps
+    ignore:
+      - dependency-name: "github.com/dapr/*"
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
+    groups:
+      gomod-template:
+        patterns: ["*"]
+
+  - package-ecosystem: pip
+    # The tests install from test/sdks/python/requirements-starter.txt, which needs the same versions.
+    directory: /pkg/cli/internal/starter/_templates/python
+    schedule:
+      interval: monthly
+    cooldown:
+      default-days: 7
+    commit-message:
+      prefix: deps
+    ignore:
+      - dependency-name: "dapr"
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
+    groups:
+      pip-template:
+        patterns: ["*"]
+
+  - package-ecosystem: maven
+    directory: /pkg/cli/internal/starter/_templates/java
+    schedule:
+      interval: monthly
+    cooldown:
+      default-days: 7
+    commit-message:
+      prefix: deps
+    ignore:
+      - dependency-name: "io.dapr:*"
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
+    groups:
+      maven-template:
+        patterns: ["*"]
+
+  - package-ecosystem: nuget
+    directory: /pkg/cli/internal/starter/_templates/csharp
+    schedule:
+      interval: monthly
+    cooldown:
+      default-days: 7
+    commit-message:
+      prefix: deps
+    ignore:
+      - dependency-name: "Dapr.*"
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
+    groups:
+      nuget-template:
         patterns: ["*"]
 
   - package-ecosystem: github-actions

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/starter"
 )
@@ -131,5 +132,30 @@ func TestProjectsPinTheSDKsOfOurOtherTests(t *testing.T) {
 		pinned := regexp.MustCompile(sdk.pin).FindStringSubmatch(read(t, "_templates/"+sdk.template))
 		tested := regexp.MustCompile(sdk.testedPin).FindStringSubmatch(read(t, "../../../../test/"+sdk.tests))
 		assert.Equal(t, tested[1], pinned[1], sdk.template)
+	}
+}
+
+func TestDependabotWatchesEveryProject(t *testing.T) {
+	const root, goModule = "../../../..", "/test/starter/gomodule"
+	var config struct {
+		Updates []struct {
+			Directory   string
+			Directories []string
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(read(t, root+"/.github/dependabot.yml")), &config))
+	var watched []string
+	for _, update := range config.Updates {
+		watched = append(append(watched, update.Directory), update.Directories...)
+	}
+	for _, language := range starter.Languages() {
+		dir := "/pkg/cli/internal/starter/_templates/" + language
+		if language == "go" {
+			dir = goModule
+		}
+		assert.Contains(t, watched, dir)
+	}
+	for copied, template := range map[string]string{"go.mod": "go.mod.txt", "go.sum": "go.sum"} {
+		assert.Equal(t, read(t, root+goModule+"/"+copied), read(t, "_templates/go/"+template), "copy %s/%s to _templates/go/%s", goModule, copied, template)
 	}
 }
