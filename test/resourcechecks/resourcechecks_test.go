@@ -145,6 +145,13 @@ func TestLintAndSidecarReportTheSame(t *testing.T) {
 	}
 }
 
+func TestSubscriptionKeyInAnotherCase(t *testing.T) {
+	p := sample{resources: bus + subscription("s", "t", route+", metadata: {orderedby: subject}")}.write(t)
+	const want = "means nothing to the sidecar; did you mean orderedBy"
+	assert.Contains(t, p.lint(t), want)
+	p.runUntil(t, want)
+}
+
 func TestHealthyProjectHasNoWarning(t *testing.T) {
 	p := sample{
 		config: "secrets: {scopes: [{storeName: vault, defaultAccess: deny}, {storeName: theirs, defaultAccess: deny}]}, components: {deny: [state.mine]}",

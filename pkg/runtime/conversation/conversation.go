@@ -14,11 +14,11 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"

@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/resourcecheck"
 )
 
 func TestEveryMetadataKeyIsDaprsOrAnExtension(t *testing.T) {
 	ofDapr := []string{"rawPayload", "isRawPayload", "ttlInSeconds", "partitionKey"}
-	for place, names := range map[catalog.Place]nearmiss.Names{catalog.InSubscription: subscription.MetadataNames, catalog.InRequest: publishMetadata} {
+	for place, names := range map[catalog.Place]nearmiss.Names{catalog.InSubscription: resourcecheck.SubscriptionKeys, catalog.InRequest: publishMetadata} {
 		for _, name := range slices.Concat(names.Exact, names.AnyCase) {
 			isDaprs := slices.Contains(ofDapr, name) || strings.HasPrefix(name, "cloudevent.")
 			isListed := slices.ContainsFunc(catalog.Extensions(), func(e catalog.Extension) bool { return e.Covers(place, "", name) })

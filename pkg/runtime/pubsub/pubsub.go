@@ -18,12 +18,12 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"

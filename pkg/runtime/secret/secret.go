@@ -16,10 +16,10 @@ import (
 	"github.com/dapr/components-contrib/secretstores"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -81,19 +81,16 @@ func (c *checker) checkTargetScopes(s *resource.Subscription) {
 	}
 }
 
-// metadataNames are the keys that the sidecar itself reads in a subscription's metadata.
-var metadataNames = []string{"rawPayload", "isRawPayload", "orderedBy", broadcast.Key, eventrule.MaxConcurrentKey, eventrule.RateKey}
-
-var separators = strings.NewReplacer("_", "", "-", "", ".", "", " ", "")
+// SubscriptionKeys are the keys that the sidecar itself reads in a subscription's metadata.
+var SubscriptionKeys = nearmiss.Names{
+	Of:    "the metadata of a subscription",
+	Exact: []string{"rawPayload", "isRawPayload", "orderedBy", broadcast.Key, eventrule.MaxConcurrentKey, eventrule.RateKey},
+}
 
 // checkMetadataNames warns only of near misses, because drivers read keys of their own.
 func (c *checker) checkMetadataNames(s *resource.Subscription) {
 	for _, name := range slices.Sorted(maps.Keys(s.Spec.Metadata)) {
-		if slices.ContainsFunc(metadataNames, func(known string) bool { return strings.EqualFold(known, name) }) {
-			continue
-		}
-		plain := separators.Replace(strings.TrimPrefix(name, "metadata."))
-		if likely := nearest.Name(plain, metadataNames); likely != "" && nearest.IsTypo(plain, likely) {
+		if likely := SubscriptionKeys.Meant(name); likely != "" {
 			c.warning(s.Head(), "spec.metadata."+name, "means nothing to the sidecar; did you mean %s?", likely)
 		}
 	}
@@ -187,7 +184,9 @@ func (c *checker) checkActorStore(h *resource.Header, workflow, anyTarget string
 		own := c.together(h, other) && shareApp
 		ownComponent = ownComponent || own
 		anyStore = anyStore || isActorStore(component)
-		ownStore = ownStore || own && isActorStore(component)
+		if own && isActorStore(component) {
+			ownStore = true
+		}
 	}
 	const fix = `add the metadata actorStateStore with the value "true" to a state store`
 	switch {

@@ -12,11 +12,12 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/resourcecheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
@@ -84,7 +85,7 @@ func NewManager(o Options) *Manager {
 		o.AfterGrace = func(grace time.Duration, cut func()) { time.AfterFunc(grace, cut) }
 	}
 	return &Manager{
-		o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, subscription.MetadataNames),
+		o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, resourcecheck.SubscriptionKeys),
 		memory: eventmemory.NewPool(o.Load.Share(memory.Events), o.Load.Memory()), broadcasts: broadcasts{all: make(map[broadcastKey]*broadcast)},
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
@@ -51,13 +50,6 @@ type Subscription struct {
 
 // OrderedByKey is the subscription metadata that names a field. Events with the same value in that field stay in order.
 const OrderedByKey = "orderedBy"
-
-// MetadataNames lists the keys that the sidecar reads in a subscription's metadata. A key that looks like a misspelling
-// of one of them causes a warning.
-var MetadataNames = nearmiss.Names{
-	Of:    "the metadata of a subscription",
-	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, broadcast.Key, eventrule.MaxConcurrentKey, eventrule.RateKey},
-}
 
 // FieldError names an invalid field of a subscription, such as spec.metadata, and says what is wrong with it.
 type FieldError struct{ Field, Message string }

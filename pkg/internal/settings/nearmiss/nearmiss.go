@@ -71,7 +71,7 @@ func (c *Checker) CheckName(name string) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if meant := c.names.meant(name); meant != "" {
+	if meant := c.names.Meant(name); meant != "" {
 		if c.seen[name] || !c.warnings.Allow() {
 			return
 		}
@@ -85,9 +85,9 @@ func (c *Checker) CheckName(name string) {
 
 var separators = strings.NewReplacer("_", "", "-", "", ".", "", " ", "")
 
-// meant returns the name of which this one is a misspelling, or "".
-func (n Names) meant(name string) string {
-	if slices.ContainsFunc(n.AnyCase, func(known string) bool { return strings.EqualFold(known, name) }) {
+// Meant returns the name of which this one is a misspelling, or "".
+func (n Names) Meant(name string) string {
+	if slices.Contains(n.Exact, name) || slices.ContainsFunc(n.AnyCase, func(known string) bool { return strings.EqualFold(known, name) }) {
 		return ""
 	}
 	// The prefix belongs only into the query of an HTTP request.
