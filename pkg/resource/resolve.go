@@ -152,6 +152,9 @@ func (r *resolver) all(ctx context.Context, what string, pairs []NameValuePair, 
 		if r.omits(p.Name, err) {
 			continue
 		}
+		if err == nil && value == "" {
+			err = r.checkEmpty(p)
+		}
 		if err != nil {
 			err = fmt.Errorf("%s %s: %w", what, p.Name, err)
 		}
@@ -165,6 +168,19 @@ func (r *resolver) all(ctx context.Context, what string, pairs []NameValuePair, 
 		set(p, value)
 	}
 	return errors.Join(errs...)
+}
+
+// checkEmpty reports a pair whose secret is empty, as it is in secretstores.local.env if the variable is not set.
+func (r *resolver) checkEmpty(p NameValuePair) error {
+	isFromStore := p.needsSecret() && r.store != ""
+	switch {
+	case !isFromStore && !r.inlined(p):
+	case strings.EqualFold(p.Name, "primaryEncryptionKey"):
+		return fmt.Errorf(`the secret %q is empty, so values would be stored in clear text: give it a key and run "dapr state reencrypt", or remove the setting`, p.SecretKeyRef.Name)
+	case r.env.Log != nil:
+		r.env.Log.Warn(fmt.Sprintf("%s%s is empty, because the secret %q in the store %q is empty or not set", r.owner, p.Name, p.SecretKeyRef.Name, r.store))
+	}
+	return nil
 }
 
 // omits reports whether the resource does without a setting whose value has an error, which may be nil.

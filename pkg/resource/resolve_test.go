@@ -232,3 +232,24 @@ func TestSecretKeyRefWithoutAStore(t *testing.T) {
 		require.ErrorContains(t, err, setting+`: secretKeyRef to "redis": set auth.secretStore to the name of a secret store`)
 	}
 }
+
+// secretstores.local.env responds with an empty value for a variable that is not set.
+func TestEmptySecret(t *testing.T) {
+	var log bytes.Buffer
+	env := testEnv()
+	env.Log = slog.New(slog.NewTextHandler(&log, nil))
+	env.Secret = func(_ context.Context, _, name string) (map[string]string, error) {
+		return map[string]string{name: ""}, nil
+	}
+	resolve := func(setting string) error {
+		c := &Component{Spec: ComponentSpec{Type: "state.redis", Metadata: []NameValuePair{{Name: setting, SecretKeyRef: &SecretKeyRef{Name: "UNSET"}}}}}
+		c.Auth.SecretStore = "env"
+		_, err := c.Resolve(t.Context(), env)
+		return err
+	}
+	require.ErrorContains(t, resolve("PrimaryEncryptionKey"), `the secret "UNSET" is empty, so values would be stored in clear text`)
+	for _, setting := range []string{"redisPassword", "enableTLS", "secondaryEncryptionKey"} {
+		require.NoError(t, resolve(setting))
+		require.Contains(t, log.String(), setting+" is empty, because the secret")
+	}
+}
