@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -53,7 +52,7 @@ func CheckForCluster(env, paths []string, home string) (*Result, error) {
 func checkAll(env, paths []string, home string, allForCluster bool) (*Result, error) {
 	c := checker{
 		env: env, home: home, byPlace: make(map[string]*file), walked: make(map[string]bool), realPaths: make(map[string]string),
-		byName: make(map[string][]resource.Resource), secrets: make(map[secretsKey]func(string) bool),
+		byName: make(map[string][]resource.Resource), secrets: make(map[secretsKey]secretsFile),
 		allForCluster: allForCluster, kustomized: make(map[string]bool),
 	}
 	if err := c.read(paths); err != nil {
@@ -89,7 +88,7 @@ type checker struct {
 	result    Result
 	resources []resource.Resource
 	byName    map[string][]resource.Resource
-	secrets   map[secretsKey]func(name string) bool
+	secrets   map[secretsKey]secretsFile
 
 	files     []*file
 	byPlace   map[string]*file
@@ -260,12 +259,7 @@ func (c *checker) checkSecrets(h *resource.Header, name, field string, refs map[
 	}
 	for _, dir := range dirs {
 		c.checkMountedSecrets(h, store, dir, refs)
-		has := c.secretsOf(store, dir)
-		for _, at := range slices.Sorted(maps.Keys(refs)) {
-			if has != nil && !has(refs[at].Name) {
-				c.warning(h, at+".name", "the secret store %s has no secret %q", name, refs[at].Name)
-			}
-		}
+		c.warnOfMissing(h, name, c.secretsOf(store, dir), refs, "")
 	}
 }
 
@@ -274,34 +268,26 @@ type secretsKey struct {
 	dir   string
 }
 
-// secretsOf returns a function that reports whether a store has a secret, for a sidecar whose working
-// directory is dir. It returns nil if the file of the store cannot be read.
-func (c *checker) secretsOf(store *resource.Component, dir string) func(name string) bool {
+// secretsOf returns the secrets of a store for a sidecar whose working directory is dir. It returns nil if the file of the
+// store cannot be read.
+func (c *checker) secretsOf(store *resource.Component, dir string) secretsFile {
 	key := secretsKey{store, dir}
-	if has, read := c.secrets[key]; read {
-		return has
+	if secrets, read := c.secrets[key]; read {
+		return secrets
 	}
 	moved := *store
 	moved.Spec.Metadata = slices.Clone(store.Spec.Metadata)
 	for i, p := range moved.Spec.Metadata {
-		switch {
-		case !strings.EqualFold(p.Name, "secretsFile"):
-		case p.Value == nil && (p.EnvRef != "" || p.SecretKeyRef != nil):
-			return nil // Only the sidecar knows the path.
-		case p.Value != nil:
+		if strings.EqualFold(p.Name, "secretsFile") && p.Value != nil {
 			moved.Spec.Metadata[i].Value = new(resource.Value(pathsetting.Base{Home: c.home, Dir: dir}.SecretsFile(string(*p.Value))))
 		}
 	}
 	secrets, err := readSecrets(&moved)
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) { // checkPaths reports that
-			c.warning(store.Head(), "spec.metadata", "the secrets cannot be checked: %v", err)
-		}
-		c.secrets[key] = nil
-		return nil
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // checkPaths reports that
+		c.warning(store.Head(), "spec.metadata", "the secrets cannot be checked: %v", err)
 	}
-	c.secrets[key] = secrets.has
-	return secrets.has
+	c.secrets[key] = secrets
+	return secrets
 }
 
 // problem adds a mistake, and warning a harmless one.

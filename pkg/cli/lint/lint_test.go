@@ -85,7 +85,7 @@ func TestSecrets(t *testing.T) {
 	}
 	store := component("file", "secretstores.local.file", "[{name: secretsFile, value: secrets.json}]", "")
 	const secrets = `{"plain": "1", "redis": {"password": "2", "all": [1, 2]}}`
-	for _, name := range []string{"plain", "redis:password", "redis:all:1", "redis"} {
+	for _, name := range []string{"plain", "redis:password", "redis:all:1"} {
 		require.Empty(t, check(t, map[string]string{"a/s.yaml": password(name), "a/file.yaml": store, "secrets.json": secrets}), name)
 	}
 	require.Equal(t, "warning: a/s.yaml:6: spec.metadata[1].secretKeyRef.name: the secret store file has no secret \"redis:user\"\n",
@@ -94,6 +94,29 @@ func TestSecrets(t *testing.T) {
 		check(t, map[string]string{"a/s.yaml": password("plain")}))
 	require.Equal(t, "warning: a/file.yaml:6: spec.metadata[0].value: secretsFile: secrets.json does not exist; the path is relative to the directory in which \"dapr run\" starts\n",
 		check(t, map[string]string{"a/s.yaml": password("plain"), "a/file.yaml": store}))
+}
+
+func TestSecretsAreLookedUpAsInTheSidecar(t *testing.T) {
+	const multiValued = ", {name: multiValued, value: 'true'}"
+	for _, c := range []struct{ ref, settings, want string }{
+		{"name: redis, key: password", multiValued, ""},
+		{"name: plain", multiValued, ""},
+		{"name: redis, key: password", ", {name: multiValued, envRef: MULTI}", ""},
+		{"name: redis, key: password", "", `secretKeyRef.name: the secret store file has no secret "redis"`},
+		{"name: 'redis:password'", multiValued, `secretKeyRef.name: the secret store file has no secret "redis:password"`},
+		{"name: redis, key: pasword", multiValued, `secretKeyRef.key: the secret store file has no key "pasword" in the secret "redis"`},
+		{"name: plain, key: password", "", `secretKeyRef.key: the secret store file has no key "password" in the secret "plain"`},
+	} {
+		got := check(t, map[string]string{
+			"a/s.yaml":     component("s", "state.redis", "[{name: redisHost, value: h}, {name: redisPassword, secretKeyRef: {"+c.ref+"}}]", "auth: {secretStore: file}\n"),
+			"a/file.yaml":  component("file", "secretstores.local.file", "[{name: secretsFile, value: secrets.json}"+c.settings+"]", ""),
+			"secrets.json": `{"plain": "1", "redis": {"password": "2"}}`,
+		})
+		if c.want == "" {
+			require.Empty(t, got, c)
+		}
+		require.Contains(t, got, c.want, c)
+	}
 }
 
 func TestRunFile(t *testing.T) {

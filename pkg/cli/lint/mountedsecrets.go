@@ -1,7 +1,7 @@
 package lint
 
 import (
-	"maps"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,9 +26,5 @@ func (c *checker) checkMountedSecrets(h *resource.Header, store *resource.Compon
 	if err != nil {
 		return // checkPaths reports the missing file
 	}
-	for _, at := range slices.Sorted(maps.Keys(refs)) {
-		if name := refs[at].Name; !secrets.has(name) {
-			c.warning(h, at+".name", "the secret store %s has no secret %q, if %s is the file that it reads as %s", store.Name(), name, beside, given)
-		}
-	}
+	c.warnOfMissing(h, store.Name(), secrets, refs, fmt.Sprintf(", if %s is the file that it reads as %s", beside, given))
 }

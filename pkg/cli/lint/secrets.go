@@ -3,6 +3,8 @@ package lint
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	kitstrings "github.com/dapr/kit/strings"
@@ -12,10 +14,7 @@ import (
 )
 
 // secretsFile is the content of a JSON file that a secret store of the type local.file reads.
-type secretsFile struct {
-	secrets   map[string]map[string]string
-	separator string
-}
+type secretsFile map[string]map[string]string
 
 // settingOf returns the value of a component's setting, or "".
 func settingOf(component *resource.Component, name string) string {
@@ -32,21 +31,38 @@ func isOptional(store *resource.Component) bool {
 	return kitstrings.IsTruthy(settingOf(store, "optional"))
 }
 
-func readSecrets(store *resource.Component) (*secretsFile, error) {
-	separator := cmp.Or(settingOf(store, "nestedSeparator"), ":")
-	secrets, err := secretsfile.Read(secretsfile.Settings{SecretsFile: settingOf(store, "secretsFile"), NestedSeparator: separator})
-	return &secretsFile{secrets, separator}, err
-}
-
-// has reports whether there is a secret with the name. The name of a nested value has the keys of
-// all levels, such as "database:password".
-func (s *secretsFile) has(name string) bool {
-	for secret := range s.secrets {
-		if secret == name || strings.HasPrefix(secret, name+s.separator) { // with multiValued, an object is a secret
-			return true
+// readSecrets returns nil if a setting that it needs comes from a variable or a secret, because only the sidecar knows that.
+func readSecrets(store *resource.Component) (secretsFile, error) {
+	for _, p := range store.Spec.Metadata {
+		isNeeded := slices.Contains([]string{"secretsfile", "nestedseparator", "multivalued"}, strings.ToLower(p.Name))
+		isReference := p.EnvRef != "" || p.SecretKeyRef != nil
+		if isNeeded && isReference && p.Value == nil {
+			return nil, nil
 		}
 	}
-	return false
+	return secretsfile.Read(secretsfile.Settings{
+		SecretsFile: settingOf(store, "secretsFile"), NestedSeparator: settingOf(store, "nestedSeparator"),
+		MultiValued: kitstrings.IsTruthy(settingOf(store, "multiValued")),
+	})
+}
+
+// warnOfMissing warns of each reference that a file of secrets, which may be nil, cannot serve. The keys of refs are
+// fields, and suffix ends the message.
+func (c *checker) warnOfMissing(h *resource.Header, store string, file secretsFile, refs map[string]resource.SecretKeyRef, suffix string) {
+	if file == nil {
+		return
+	}
+	for _, at := range slices.Sorted(maps.Keys(refs)) {
+		name, key := refs[at].Name, cmp.Or(refs[at].Key, refs[at].Name)
+		secret, hasSecret := file[name]
+		_, hasKey := secret[key]
+		switch {
+		case !hasSecret:
+			c.warning(h, at+".name", "the secret store %s has no secret %q%s", store, name, suffix)
+		case !hasKey:
+			c.warning(h, at+".key", "the secret store %s has no key %q in the secret %q%s", store, key, name, suffix)
+		}
+	}
 }
 
 // checkStoreIsNamed warns of references to secrets in a component that names no secret store. They are
