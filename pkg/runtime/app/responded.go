@@ -17,6 +17,9 @@ type responseError struct{ error }
 func (e responseError) Unwrap() error              { return e.error }
 func (e responseError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
+// ResponseStatus implements errclass.Response, so that a retry policy looks the code up in its gRPCStatusCodes.
+func (e responseError) ResponseStatus() int { return int(status.Code(e.error)) }
+
 // callbackError returns the error of a gRPC callback, marked for Answered or for NotSent where either applies.
 func (a attempt) callbackError(ctx context.Context, call *trackedCall, err error) error {
 	switch {
