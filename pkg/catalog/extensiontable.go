@@ -14,10 +14,10 @@ const (
 // field, a type, a setting or a metadata key that is neither Dapr's nor here.
 var extensions = []Extension{
 	{
-		Feature: "encrypted actor state", Link: "guide/state.md#actor-state-and-workflow-histories",
+		Feature: "encrypted actor state", Link: "reference/state.md#turn-encryption-off",
 		Place: InSetting, Of: "state.*", Names: []string{"encryptActorState"}, Harmless: off,
 		InDapr: "**Dapr cannot read encrypted values and histories**",
-		Remedy: "set it to `\"false\"`, and let the instances end and the actors save their values again",
+		Remedy: "set it to `\"false\"`, keep the keys, restart the app, and run `dapr state reencrypt`, which decrypts them",
 	},
 	{
 		Feature: "more than two encryption keys", Link: "guide/state.md#encryption",
@@ -64,7 +64,7 @@ var extensions = []Extension{
 		InDapr: "The binding fires in every replica, and skips missed ticks", Remedy: "use a job",
 	},
 	{
-		Feature: "activity timeouts", Link: "guide/workflow-failures.md#activity-timeouts",
+		Feature: "activity timeouts", Link: "reference/workflow-failures.md#activity-timeouts",
 		Place: InField, Of: resource.KindConfiguration, Names: []string{inWorkflow + "activityTimeout", inWorkflow + "activityTimeouts"},
 		InDapr: "A hung activity blocks its workflow forever. Histories with a timeout stay readable", Remedy: "let the activities limit their own time",
 	},
@@ -89,22 +89,22 @@ var extensions = []Extension{
 		InDapr: "None are published. Those that still wait for the broker count as delayed events", Remedy: "publish these events from activities",
 	},
 	{
-		Feature: "keys of workflow instances", Link: "guide/workflow-tenants.md#keys",
+		Feature: "keys of workflow instances", Link: "guide/workflow-tenants.md#label-instances-with-their-tenant",
 		Place: InField, Of: resource.KindConfiguration, Names: []string{inWorkflow + "keys"},
 		InDapr: "New instances get none, and no list filters by them", Remedy: "put the tenant into the IDs of instances",
 	},
 	{
-		Feature: "queued instances", Link: "guide/workflow-tenants.md#queued-instances",
+		Feature: "queued instances", Link: "reference/workflow-tenants.md#queued-instances",
 		Place: InField, Of: resource.KindConfiguration, Names: []string{inWorkflowLimit + "maxRunning", inActivityLimit + "maxRunning"},
 		InDapr: "The limit is not enforced, and nothing releases the queued instances", Remedy: "let the queues drain, and remove the setting",
 	},
 	{
-		Feature: "ordering keys", Link: "guide/workflow-tenants.md#queued-instances",
+		Feature: "ordering keys", Link: "reference/workflow-tenants.md#queued-instances",
 		Place: InRequest, Names: []string{"dapr.workflow.ordering_key", "dapr.workflow.ordering_on_predecessor_failure"},
 		InDapr: "Instances with the same key run together, and nothing releases the queued ones", Remedy: "let the queues drain, and start instances without these options",
 	},
 	{
-		Feature: "rates and limits for each key", Link: "guide/workflow-tenants.md#rates-and-limits-for-each-key",
+		Feature: "rates and limits for each key", Link: "guide/workflow-tenants.md#limit-a-tenants-calls-of-an-expensive-service",
 		Place: InField, Of: resource.KindConfiguration,
 		Names:  []string{inWorkflowLimit + "perKey", inActivityLimit + "perKey", inWorkflowLimit + "rate", inActivityLimit + "rate"},
 		InDapr: "They are not enforced", Remedy: "let the queues drain, limit the calls in the app, and remove the setting",
@@ -126,12 +126,12 @@ var extensions = []Extension{
 		InDapr: "They are ignored", Remedy: "remove it, and give the server its secrets in another way",
 	},
 	{
-		Feature: "search and vectors in SQL databases", Link: "guide/search.md#sqlite-and-postgresql",
+		Feature: "search and vectors in SQL databases", Link: "reference/stores.md#text-matching",
 		Place: InType, Names: []string{"search.sqlite", "search.postgresql", "vector.sqlite", "vector.postgresql"},
 		InDapr: "The component does not load", Remedy: "index the documents again in Meilisearch",
 	},
 	{
-		Feature: "the format of local files", Link: "guide/binary-store.md#a-directory-of-daprs-local-store",
+		Feature: "the format of local files", Link: "reference/stores.md#a-directory-of-daprs-local-store",
 		Place: InType, Names: []string{"binarystore.localstorage"},
 		InDapr: "Dapr has this type, but cannot read the files that were written here", Remedy: "download the files, and upload them again under Dapr",
 	},
