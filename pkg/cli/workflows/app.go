@@ -58,7 +58,11 @@ func (a *App) call(ctx context.Context, method, id, part string, request, respon
 	if id == "." || id == ".." { // the path would be that of another route, or of another instance
 		return fmt.Errorf("no workflow instance can have the id %q", id)
 	}
-	return a.client.Workflows(ctx, method, workflowapi.InstancePath(id, part), request, response)
+	err := a.client.Workflows(ctx, method, workflowapi.InstancePath(id, part), request, response)
+	if sidecarapi.ErrorCode(err) == workflowapi.CodeNotFound {
+		return fmt.Errorf("%w, in the app %s", err, a.ID)
+	}
+	return err
 }
 
 // Get returns an instance with its input and output.

@@ -34,6 +34,8 @@ type workflowHost struct {
 	// waits replaces those of the instances, and others has the responses of more routes by their paths.
 	waits  map[string]workflowapi.Explanation
 	others map[string]string
+	// noStore makes every request for instances fail, as in an app without a state store for actors.
+	noStore bool
 
 	mu      sync.Mutex
 	actions []string
@@ -67,6 +69,8 @@ func (h *workflowHost) serve(t *testing.T) string {
 			id := r.PathValue("id")
 			at := slices.IndexFunc(h.instances, func(i workflowapi.Instance) bool { return i.ID == id })
 			switch {
+			case h.noStore:
+				http.Error(w, `{"errorCode":"ERR_ACTOR_RUNTIME_NOT_FOUND","message":"there is no state store for actors"}`, http.StatusInternalServerError)
 			case id != "" && at < 0:
 				http.Error(w, `{"errorCode":"`+workflowapi.CodeNotFound+`","message":"no such instance"}`, http.StatusNotFound)
 			case method == http.MethodPost && h.refusals[id] != "":
@@ -217,6 +221,17 @@ func TestStrandedNamesWhatDaprLacks(t *testing.T) {
 	assert.Zero(t, code)
 	assert.Equal(t, "busy\n", out)
 	assert.Contains(t, errOut, "Could not check its Configuration")
+}
+
+func TestStrandedNamesTheFeaturesOfAnAppWithoutWorkflows(t *testing.T) {
+	_, errOut, code := withWorkflows(t, &workflowHost{noStore: true, others: map[string]string{
+		workflowapi.SettingsPath: `{"extensions":"Component s: Dapr has no oldEncryptionKeys"}`,
+		"/v1.0/metadata":         `{"subscriptions":[{"topic":"news","metadata":{"broadcast":"true"}}]}`,
+	}}).run("workflow", "list", "--stranded", "-k")
+	assert.Contains(t, errOut, "Component s: Dapr has no oldEncryptionKeys")
+	assert.Contains(t, errOut, "the subscription to news: Dapr has no broadcast")
+	assert.Contains(t, errOut, "there is no state store for actors")
+	assert.Equal(t, 1, code, "a store that is only closed may have instances")
 }
 
 func TestWorkflowsInACluster(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -69,6 +71,12 @@ for the rest.`,
 			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
 				found, token, err := app.ListWithError(cmd.Context(), q, withError)
 				var losses workflows.Losses
+				// An app without a store for workflows can use other features that Dapr lacks, such as a broadcast.
+				lacksWorkflows := sidecarapi.ErrorCode(err) == attention.CodeNoWorkflows
+				if stranded && lacksWorkflows {
+					losses, _ = app.Losses(cmd.Context(), nil) // only an instance can make it fail
+					opts.warnOfFeatures(losses)
+				}
 				if err == nil && stranded {
 					losses, err = app.Losses(cmd.Context(), found)
 					found = losses.Instances
@@ -77,12 +85,7 @@ for the rest.`,
 					return err
 				}
 				err = opts.showInstances(app, found, losses.Why, output)
-				for _, feature := range losses.Features {
-					opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "The app uses what Dapr lacks: %s", printable.Line(feature))
-				}
-				for _, what := range losses.Unchecked {
-					opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "Could not check %s", printable.Line(what))
-				}
+				opts.warnOfFeatures(losses)
 				if token != "" {
 					opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "There may be more instances: --limit 0 lists all, and the next are on --page %s", token)
 				}
@@ -99,6 +102,15 @@ for the rest.`,
 	cmdutil.OutputFlag(cmd, &output, "table", "table", "wide", "json", "yaml", "ids")
 	opts.databaseFlags(cmd)
 	return cmd
+}
+
+func (opts *options) warnOfFeatures(losses workflows.Losses) {
+	for _, feature := range losses.Features {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "The app uses what Dapr lacks: %s", printable.Line(feature))
+	}
+	for _, what := range losses.Unchecked {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "Could not check %s", printable.Line(what))
+	}
 }
 
 // showInstances takes the reasons of --stranded, or nil.
