@@ -67,6 +67,8 @@ type Resource struct {
 type Opener struct {
 	// Strict makes Run fail if a resource cannot be opened at the start.
 	Strict bool
+	// Patience is how long a strict start retries a resource before Run fails.
+	Patience time.Duration
 	// ReportOutdated, if set, receives which resources are in use in an old
 	// version, each with the reason, whenever that changes.
 	ReportOutdated func(string)
@@ -212,6 +214,7 @@ func (o *Opener) keepOpen(ctx context.Context, s, store *opening, failed chan<- 
 		}
 	}
 	pauses := backoff.Doubling{First: firstRetry, Longest: lastRetry, Jitter: true}
+	patientUntil := time.Now().Add(o.Patience)
 	for {
 		err := s.Open(ctx)
 		if err != nil && ctx.Err() == nil && s.Owner != nil {
@@ -229,6 +232,10 @@ func (o *Opener) keepOpen(ctx context.Context, s, store *opening, failed chan<- 
 			continue
 		case ctx.Err() != nil:
 			return
+		case failed != nil && !s.Optional && time.Now().Before(patientUntil):
+			o.notReady(s.Resource, err)
+			backoff.Sleep(ctx, pauses.Next())
+			continue
 		case failed != nil && !s.Optional:
 			select {
 			case failed <- fmt.Errorf("component %s cannot be opened: %w; fix it, or set spec.ignoreErrors to start without it", s.Label, err):

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/internal/network/lateproxy"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
@@ -32,6 +35,17 @@ func (o *Options) limitToTransfer() error {
 		o.MaxBodySize = max(o.MaxBodySize, statetransfer.ModeBodyLimit)
 	}
 	return nil
+}
+
+// startPatience returns how long a strict start retries a component. Kubernetes restarts an app's sidecar that was faster
+// than a proxy in its pod, but not one in the Job of a transfer or of "dapr run --join". Every error counts, because
+// many drivers hide its cause.
+func (s *Sidecar) startPatience() time.Duration {
+	runsOnce := s.o.transfer || s.lookupEnv.get(joinapi.Variable) == joinapi.ModeHolder
+	if runsOnce && s.o.Mode == ModeKubernetes {
+		return lateproxy.Timeout
+	}
+	return 0
 }
 
 // onlyForTransfer keeps the state stores, the secret stores and their policies. It removes what would filter or change the

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/jobmove"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/network/lateproxy"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -36,7 +39,7 @@ func checkPostgreSQL(ctx context.Context, args []string, env service.LookupEnv, 
 	if o.source == nil || fs.NArg() > 0 {
 		return service.Usagef("give the connection string with --%s or %s", connectionFileFlag, connectionVariable)
 	}
-	jobs, notes, err := pgstore.Check(ctx, o.source)
+	jobs, notes, err := checkPatiently(ctx, o.source)
 	if err != nil {
 		return err
 	}
@@ -49,4 +52,17 @@ func checkPostgreSQL(ctx context.Context, args []string, env service.LookupEnv, 
 	}
 	fmt.Fprintf(stdout, "The scheduler can use the database, which has %s\n", quantity.Count(jobs, "job"))
 	return nil
+}
+
+// checkPatiently is pgstore.Check, but waits for a proxy that starts beside this process.
+func checkPatiently(ctx context.Context, source pgstore.Source) (jobs int, notes map[string]string, err error) {
+	const pause = 250 * time.Millisecond
+	deadline := time.Now().Add(lateproxy.Timeout)
+	for {
+		jobs, notes, err = pgstore.Check(ctx, source)
+		mayPass := lateproxy.MayCause(err) && time.Now().Before(deadline)
+		if !mayPass || !backoff.Sleep(ctx, pause) {
+			return jobs, notes, err
+		}
+	}
 }

@@ -27,8 +27,8 @@ func Command(ctx context.Context, cluster *kubernetes.Client, o Options, templat
 	pod.Labels, pod.Annotations = maps.Clone(template.Labels), template.Annotations
 	delete(pod.Labels, "app") // Services, disruption budgets and anti-affinity select by this label
 	pod.Spec.PriorityClassName = from.PriorityClassName
-	pod.Spec.InitContainers, pod.Spec.Containers, pod.Spec.Volumes = from.InitContainers, from.Containers, from.Volumes
-	pod.Spec.Containers[0].Name, pod.Spec.Containers[0].Args = name, args
+	pod.Spec.InitContainers, pod.Spec.Volumes = from.InitContainers, from.Volumes
+	pod.Spec.Containers = commandLast(from.Containers, args)
 	for _, c := range slices.Concat(from.InitContainers, from.Containers) {
 		for _, m := range c.VolumeMounts {
 			if !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }) {
@@ -37,4 +37,13 @@ func Command(ctx context.Context, cluster *kubernetes.Client, o Options, templat
 		}
 	}
 	return t.runJob(ctx, pod)
+}
+
+// commandLast gives the first container the arguments, and moves it to the end. The kubelet pulls and starts containers
+// in order, so the command does not spend its wait for a proxy while that proxy's image is pulled.
+func commandLast(containers []corev1.Container, args []string) []corev1.Container {
+	command := containers[0]
+	command.Name = name
+	command.Args = args
+	return append(slices.Clone(containers[1:]), command)
 }
