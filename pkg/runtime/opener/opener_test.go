@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -237,4 +238,45 @@ func TestAFailingUpdateLeavesTheOldComponentInUse(t *testing.T) {
 	require.Empty(t, <-outdated, "the new version is open")
 	require.NoError(t, end())
 	require.Empty(t, outdated)
+}
+
+func TestAPatientStrictStartWaitsForALateServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refused := errors.New("refused")
+		b := &fakeOwner{category: "state", failures: map[string]int{"late": 3, "broken": 1000}, err: refused}
+		run := func(name string) (opened []string, err error) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			o := newOpener()
+			o.Strict = true
+			o.Patience = 20 * time.Second
+			err = o.Run(ctx, []Resource{declare(b, name, "v1")}, nil, func() {
+				opened = b.events()
+				time.AfterFunc(time.Second, cancel)
+			})
+			return opened, err
+		}
+		opened, err := run("late")
+		require.NoError(t, err)
+		require.Equal(t, []string{"open late"}, opened, "the start ends only when the component is open")
+
+		began := time.Now()
+		_, err = run("broken")
+		require.ErrorIs(t, err, refused)
+		require.WithinRange(t, time.Now(), began.Add(20*time.Second), began.Add(30*time.Second))
+	})
+}
+
+func TestAnOpenComponentReportsTheMistakeInItsNewVersion(t *testing.T) {
+	m := newOpener()
+	done, end := startUpdated(t, m, make(chan []Resource), declare(&fakeOwner{category: "state"}, "store", "v1"))
+	<-done
+
+	m.SetIgnored([]instances.Component{{Name: "store", Problem: "unknown type"}})
+	require.True(t, m.status()[0].Open)
+	require.Equal(t, "unknown type", m.status()[0].Problem)
+
+	m.SetIgnored(nil)
+	require.Empty(t, m.status()[0].Problem)
+	require.NoError(t, end())
 }

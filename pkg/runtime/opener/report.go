@@ -1,6 +1,7 @@
 package opener
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -69,15 +70,17 @@ func (o *Opener) status() []instances.Component {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := make(map[string]instances.Component, len(o.opened))
+	mistakes := make(map[string]string, len(o.ignored))
 	for _, c := range o.ignored { // first, because an old version replaces it
 		all[c.Name] = c
+		mistakes[c.Name] = c.Problem
 	}
 	for _, c := range o.broken {
 		all[c.Name] = c
 	}
 	for target, d := range o.opened {
 		if d.Owner != nil { // no HTTP endpoint
-			all[d.Spec.Name] = d.status(true, o.outdated[target])
+			all[d.Spec.Name] = d.status(true, cmp.Or(mistakes[d.Spec.Name], o.outdated[target]))
 		}
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b instances.Component) int { return strings.Compare(a.Name, b.Name) })
