@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/podmemory"
 )
 
 // Programs in the sidecar's image. The debugger is optional.
@@ -152,10 +154,22 @@ func (in *injection) variables() []corev1.EnvVar {
 		// A variable, because an older sidecar would refuse an unknown flag.
 		set(corev1.EnvVar{Name: joinapi.Variable, Value: mode})
 	}
+	if limit := in.sharedMemory(); limit > 0 {
+		set(corev1.EnvVar{Name: podmemory.Variable, Value: strconv.FormatInt(limit, 10)})
+	}
 	if in.hasComponents() {
 		set(corev1.EnvVar{Name: socketsVariable, Value: in.ComponentsSocketsFolder})
 	}
 	return env
+}
+
+// sharedMemory returns the pod-level memory limit in bytes, or 0 if there is none or the sidecar has its own.
+func (in *injection) sharedMemory() int64 {
+	hasOwn := in.MemoryLimit != nil && !in.MemoryLimit.IsZero()
+	if hasOwn || in.pod.Spec.Resources == nil {
+		return 0
+	}
+	return in.pod.Spec.Resources.Limits.Memory().Value()
 }
 
 func fromField(variable, path string) corev1.EnvVar {

@@ -151,3 +151,24 @@ func TestOnlyANativeSidecarOnLinuxHasAPreStopHook(t *testing.T) {
 	require.Nil(t, sidecarIn(t, admit(t, podWith(t, app, "enable-native-sidecar", "false")).Pod).Lifecycle)
 	require.Nil(t, sidecarIn(t, admit(t, podWith(t, app+"os: {name: windows}", "sidecar-image", "own:1")).Pod).Lifecycle)
 }
+
+func TestSidecarLearnsOfAMemoryLimitThatItShares(t *testing.T) {
+	const limited = "resources: {limits: {memory: 4Gi}}"
+	for name, tt := range map[string]struct {
+		spec, want  string
+		annotations []string
+	}{
+		"no pod-level resources": {},
+		"only a CPU limit":       {spec: "resources: {limits: {cpu: 1}}"},
+		"the pod's limit":        {spec: limited, want: "4294967296"},
+		"a limit of its own":     {spec: limited, annotations: []string{"sidecar-memory-limit", "2Gi"}},
+	} {
+		got := ""
+		for _, v := range sidecarIn(t, admit(t, podWith(t, tt.spec, tt.annotations...)).Pod).Env {
+			if v.Name == "DAPR_POD_MEMORY_LIMIT" {
+				got = v.Value
+			}
+		}
+		require.Equal(t, tt.want, got, name)
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/podmemory"
 )
 
 const (
@@ -22,11 +24,16 @@ const (
 	largestOwnContainer = 1 << 30
 	// leastMemory is about what an idle sidecar needs, so a lower limit is a mistake.
 	leastMemory = 32 << 20
+	// podMemoryPercent is the share of a pod-level limit that the sidecar takes as its own. The rest is for the app.
+	podMemoryPercent = 25
+	// largestPage is the most by which the kernel rounds a limit down.
+	largestPage = 64 << 10
 )
 
 // limitMemory makes the garbage collector follow the container's memory limit, unless the user has set GOMEMLIMIT. It
 // returns the limit from which the sidecar derives its budgets, or 0.
-func limitMemory(inCluster, hasGoLimit bool, log *slog.Logger) int64 {
+func limitMemory(inCluster bool, env LookupEnv, log *slog.Logger) int64 {
+	hasGoLimit := env.get("GOMEMLIMIT") != ""
 	container, _ := memlimit.FromCgroup() // a system without cgroups has no limit
 	if !hasGoLimit && container > 0 {
 		debug.SetMemoryLimit(int64(container / 100 * goMemoryPercent))
@@ -36,7 +43,8 @@ func limitMemory(inCluster, hasGoLimit bool, log *slog.Logger) int64 {
 		chosen = debug.SetMemoryLimit(-1)
 	}
 	isDedicated := inCluster && !isInherited(os.DirFS("/"), container)
-	own := ownMemory(int64(container), chosen, isDedicated)
+	pod, _ := strconv.ParseInt(env.get(podmemory.Variable), 10, 64) // most pods have no such limit
+	own := ownMemory(int64(container), chosen, pod, isDedicated)
 	if own > 0 && own < leastMemory {
 		log.Warn("the memory limit is too low for a sidecar: raise the container's limit, or GOMEMLIMIT with a unit as in 256MiB", "bytes", own)
 		return leastMemory
@@ -45,13 +53,19 @@ func limitMemory(inCluster, hasGoLimit bool, log *slog.Logger) int64 {
 }
 
 // ownMemory returns how many bytes belong to the sidecar alone, or 0 if that is unknown. container is the cgroup's limit,
-// and chosen is the user's GOMEMLIMIT. Each is 0 if it is not set. isDedicated says that the limit is for the sidecar alone.
-func ownMemory(container, chosen int64, isDedicated bool) int64 {
+// chosen is the user's GOMEMLIMIT, and pod is the pod-level limit. Each is 0 if it is not set. isDedicated says that the
+// limit is on the sidecar's own cgroup, which is also true of a pod-level limit.
+func ownMemory(container, chosen, pod int64, isDedicated bool) int64 {
+	isPods := pod > 0 && container > pod-largestPage
 	isChosen := chosen > 0 && chosen != math.MaxInt64 // the latter is GOMEMLIMIT=off
 	switch {
 	case isChosen && (container == 0 || chosen < container):
 		return chosen
-	case isChosen, isDedicated, container <= largestOwnContainer:
+	case isChosen:
+		return container
+	case isPods:
+		return max(container*podMemoryPercent/100, leastMemory)
+	case isDedicated, container <= largestOwnContainer:
 		return container
 	}
 	return 0

@@ -10,18 +10,23 @@ import (
 
 func TestOwnMemory(t *testing.T) {
 	for name, c := range map[string]struct {
-		container, chosen, want int64
-		isDedicated             bool
+		container, chosen, pod, want int64
+		isDedicated                  bool
 	}{
-		"no limit":                       {},
-		"a pod":                          {container: 4 << 30, isDedicated: true, want: 4 << 30},
-		"a small container":              {container: 256 << 20, want: 256 << 20},
-		"a development container":        {container: 16 << 30},
-		"GOMEMLIMIT alone":               {chosen: 4 << 30, want: 4 << 30},
-		"GOMEMLIMIT above the container": {container: 2 << 30, chosen: 4 << 30, want: 2 << 30},
-		"GOMEMLIMIT=off":                 {chosen: math.MaxInt64},
+		"no limit":                         {},
+		"a pod":                            {container: 4 << 30, isDedicated: true, want: 4 << 30},
+		"a small container":                {container: 256 << 20, want: 256 << 20},
+		"a development container":          {container: 16 << 30},
+		"GOMEMLIMIT alone":                 {chosen: 4 << 30, want: 4 << 30},
+		"GOMEMLIMIT above the container":   {container: 2 << 30, chosen: 4 << 30, want: 2 << 30},
+		"GOMEMLIMIT=off":                   {chosen: math.MaxInt64},
+		"a pod-level limit":                {container: 4 << 30, pod: 4 << 30, isDedicated: true, want: 1 << 30},
+		"a pod-level limit in whole pages": {container: 499_998_720, pod: 500_000_000, isDedicated: true, want: 124_999_680},
+		"a tiny pod-level limit":           {container: 64 << 20, pod: 64 << 20, isDedicated: true, want: leastMemory},
+		"a LimitRange in such a pod":       {container: 2 << 30, pod: 4 << 30, isDedicated: true, want: 2 << 30},
+		"GOMEMLIMIT in such a pod":         {container: 4 << 30, chosen: 3 << 30, pod: 4 << 30, isDedicated: true, want: 3 << 30},
 	} {
-		assert.Equal(t, c.want, ownMemory(c.container, c.chosen, c.isDedicated), name)
+		assert.Equal(t, c.want, ownMemory(c.container, c.chosen, c.pod, c.isDedicated), name)
 	}
 }
 
