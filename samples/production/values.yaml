@@ -1,5 +1,7 @@
 # The control plane for production, on three or more nodes. docs/guide/production.md explains each value.
 #   dapr init -k -n NAMESPACE --values values.yaml --wait
+# GKE Autopilot rejects required anti-affinity for a pod with less than 500m of CPU. There, add:
+#   --set global.ha.podAntiAffinityPolicy=preferred
 global:
   ha:
     enabled: true

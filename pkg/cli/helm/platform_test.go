@@ -3,6 +3,8 @@ package helm
 import (
 	"fmt"
 	"maps"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -124,6 +126,24 @@ func TestGKEGetsNoListOfProcessors(t *testing.T) {
 		require.NotContains(t, text, "kubernetes.io/arch", path)
 	}
 	require.Contains(t, gke.render(t, "global.daprControlPlaneArch=arm64")["dapr_operator/templates/deployment.yaml"], "values: [arm64]")
+}
+
+// The chart cannot adapt by itself, because standard clusters of GKE have the API auto.gke.io too.
+func TestProductionValuesSayWhatAutopilotNeeds(t *testing.T) {
+	file, err := os.ReadFile("../../../samples/production/values.yaml")
+	require.NoError(t, err)
+	advice := regexp.MustCompile(`GKE Autopilot.*\n# +--set (\S+)`).FindSubmatch(file)
+	require.NotNil(t, advice)
+	var profile Values
+	require.NoError(t, yaml.Unmarshal(file, &profile))
+	requiresSpreading := func() bool {
+		release, err := loadChart(t).Template(t.Context(), target, profile)
+		require.NoError(t, err)
+		return regexp.MustCompile(`podAntiAffinity:\s+required`).MatchString(release.Manifest)
+	}
+	require.True(t, requiresSpreading())
+	require.NoError(t, profile.Set(string(advice[1])))
+	require.False(t, requiresSpreading())
 }
 
 func TestOpenShiftWarnsOfSidecarsThatNobodyScrapes(t *testing.T) {
