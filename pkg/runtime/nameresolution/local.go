@@ -67,6 +67,7 @@ type local struct {
 	announcer Resolver // nil if this sidecar is not announced by multicast
 	// onlyRegistry turns multicast off.
 	onlyRegistry bool
+	refusedQuery sync.Once
 
 	cache    sync.Map   // of key to *sidecars
 	writing  sync.Mutex // orders the changes of cache

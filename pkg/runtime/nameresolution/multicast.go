@@ -13,13 +13,14 @@ import (
 const gatherTime = 50 * time.Millisecond
 
 // browser has the contract of mdnsquery.Browse.
-type browser func(ctx context.Context, appID string, known []string, found func(address string))
+type browser func(ctx context.Context, appID string, known []string, found func(address string)) error
 
 // browseNetwork is the browser of a program that has the driver for multicast DNS. In others it finds nothing.
-func browseNetwork(ctx context.Context, appID string, known []string, found func(address string)) {
+func browseNetwork(ctx context.Context, appID string, known []string, found func(address string)) error {
 	if Drivers.Check(multicast) == nil {
-		mdnsquery.Browse(ctx, appID, known, found)
+		return mdnsquery.Browse(ctx, appID, known, found)
 	}
+	return nil
 }
 
 // gathering collects the responses to one search by multicast. It is safe for concurrent use.
@@ -45,7 +46,7 @@ func (r *local) gather(appID string, before []Sidecar) *gathering {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), searchTime)
 		defer cancel()
-		r.browse(ctx, appID, known, func(address string) {
+		err := r.browse(ctx, appID, known, func(address string) {
 			g.mu.Lock()
 			defer g.mu.Unlock()
 			s := Sidecar{Address: address}
@@ -62,8 +63,19 @@ func (r *local) gather(appID string, before []Sidecar) *gathering {
 				time.AfterFunc(gatherTime, setReady)
 			}
 		})
+		if err != nil {
+			r.warnOfRefusedQuery(err)
+		}
 	}()
 	return g
+}
+
+// warnOfRefusedQuery warns once, because every call of a missing app searches again.
+func (r *local) warnOfRefusedQuery(err error) {
+	r.refusedQuery.Do(func() {
+		r.log.Warn("apps on other machines cannot be found, because no network interface can send a multicast DNS query; "+
+			`on macOS, allow "Local Network" for your terminal or IDE in the privacy settings`, "error", err)
+	})
 }
 
 // publish caches the sidecars that have responded, and adds those that respond later. It returns nil if none has. The

@@ -22,10 +22,11 @@ import (
 func init() {
 	Drivers.Register("nameresolution.local", func(log *slog.Logger) Resolver {
 		r := newLocal(log)
-		r.browse = func(_ context.Context, appID string, _ []string, found func(string)) {
+		r.browse = func(_ context.Context, appID string, _ []string, found func(string)) error {
 			if address, ok := onNetwork.Load(appID); ok {
 				found(address.(string))
 			}
+			return nil
 		}
 		return r
 	})
@@ -82,11 +83,12 @@ func TestCallsAreSpreadOverAllReplicasThatRespond(t *testing.T) {
 		respond := func(delays map[string]time.Duration) {
 			time.Sleep(multicastCacheTime)
 			synctest.Wait() // orders the last search's read of browse before this write
-			r.browse = func(_ context.Context, _ string, _ []string, found func(string)) {
+			r.browse = func(_ context.Context, _ string, _ []string, found func(string)) error {
 				for address, delay := range delays {
 					time.AfterFunc(delay, func() { found(address) })
 					time.AfterFunc(delay+searchTime/2, func() { found(address) })
 				}
+				return nil
 			}
 		}
 		burst := func() map[string]int {

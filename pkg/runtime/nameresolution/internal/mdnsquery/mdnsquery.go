@@ -5,6 +5,7 @@
 package mdnsquery
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -30,28 +31,30 @@ const (
 
 // Browse calls found with "IP:port" of each sidecar that responds, until ctx ends. The calls may be concurrent, and may
 // repeat an address. known has addresses that the caller already uses. Without multicast, Browse finds nothing.
-func Browse(ctx context.Context, appID string, known []string, found func(address string)) {
+// It returns an error if the system has refused every query to other machines.
+func Browse(ctx context.Context, appID string, known []string, found func(address string)) error {
 	name, err := dnsmessage.NewName(serviceName(appID))
 	if err != nil {
-		return
+		return nil //nolint:nilerr // no sidecar can announce such a name
 	}
 	message := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET}}}
 	query, err := message.Pack()
 	if err != nil {
-		return
+		return nil //nolint:nilerr // as above
 	}
 	own := ownaddress.List()
 	var running sync.WaitGroup
-	defer running.Wait()
+	var sent outcome
 	for network, group := range map[string]string{"udp4": "224.0.0.251", "udp6": "ff02::fb"} {
 		s, err := join(network, &net.UDPAddr{IP: net.ParseIP(group), Port: port})
 		if err != nil {
+			sent.record(err)
 			continue
 		}
 		running.Go(func() {
 			defer s.conn.Close()
 			for again := true; again; again = backoff.Sleep(ctx, repeatInterval) {
-				s.send(query)
+				s.send(query, &sent)
 			}
 		})
 		running.Go(func() {
@@ -64,6 +67,32 @@ func Browse(ctx context.Context, appID string, known []string, found func(addres
 			})
 		})
 	}
+	running.Wait()
+	return sent.err()
+}
+
+// outcome says whether a query has left this machine. It is safe for concurrent use.
+type outcome struct {
+	mu        sync.Mutex
+	succeeded bool
+	failure   error
+}
+
+func (o *outcome) record(err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.succeeded = o.succeeded || err == nil
+	o.failure = cmp.Or(o.failure, err)
+}
+
+// err returns the first failure, unless any attempt has succeeded.
+func (o *outcome) err() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.succeeded {
+		return nil
+	}
+	return o.failure
 }
 
 // socket is a member of a multicast group on all interfaces.
@@ -100,10 +129,16 @@ func join(network string, group *net.UDPAddr) (*socket, error) {
 	return s, nil
 }
 
-func (s *socket) send(query []byte) {
+// send sends the query on each interface. The loopback interface does not count for the outcome, because it reaches no
+// other machine, and works even where macOS denies access to the local network.
+func (s *socket) send(query []byte, sent *outcome) {
 	for _, i := range s.interfaces {
-		if err := s.options.SetMulticastInterface(&i); err == nil {
-			_, _ = s.conn.WriteToUDP(query, s.group) // the other interfaces may still work
+		err := s.options.SetMulticastInterface(&i)
+		if err == nil {
+			_, err = s.conn.WriteToUDP(query, s.group)
+		}
+		if i.Flags&net.FlagLoopback == 0 {
+			sent.record(err)
 		}
 	}
 }
