@@ -4,14 +4,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
 // RabbitMQ starts a RabbitMQ server and returns its address, host:port. The account is guest, with
-// the password guest.
-func RabbitMQ(tb testing.TB) string {
+// the password guest. Each setting has the form "consumer_timeout 1000".
+func RabbitMQ(tb testing.TB, settings ...string) string {
 	tb.Helper()
 	program := find(tb, "/usr/lib/rabbitmq/bin/rabbitmq-server") // the one in PATH changes the account
+	var flags strings.Builder
+	for _, setting := range settings {
+		flags.WriteString(" -rabbit " + setting)
+	}
 	return start(tb, "", func(dir, port string) *exec.Cmd {
 		cmd := exec.Command(program)
 		cmd.Env = append(os.Environ(), // see "man rabbitmq-env.conf"
@@ -23,7 +28,7 @@ func RabbitMQ(tb testing.TB) string {
 			// test. It tries to start epmd every minute.
 			"ERL_AFLAGS=-start_epmd false",
 			"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-sname rabbit@localhost -erl_epmd_port "+FreePort(tb)+
-				" -kernel inet_dist_use_interface {127,0,0,1} +sbwt none")
+				" -kernel inet_dist_use_interface {127,0,0,1} +sbwt none"+flags.String())
 		return cmd
 	}, func(address string) error {
 		return talk(address, "AMQP\x00\x00\x09\x01", "\x01\x00\x00")

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
@@ -32,6 +34,8 @@ type tail struct {
 	// consumer is nil while there is none. delivered counts its events.
 	consumer  jetstream.Consumer
 	delivered uint64
+	// stopKeepAlive is nil unless keepAlive runs for the consumer.
+	stopKeepAlive func()
 }
 
 // mark identifies the last event that a tail needs no more. Its time still holds if the stream is created again.
@@ -154,10 +158,34 @@ func (t *tail) replaceConsumer(ctx context.Context) error {
 	}
 	t.consumer = consumer
 	t.delivered = 0
+	if info.Config.Retention == jetstream.InterestPolicy {
+		t.stopKeepAlive = keepAlive(ctx, consumer)
+	}
 	return nil
 }
 
+// keepAlive keeps a consumer from expiring while the app takes no events, until ctx ends or stop is called. A stream with
+// the retention interest would delete the waiting events with it. The requests fetch nothing, because no event fits into
+// one byte. FetchBytes is no alternative: it allocates 32 MB for a million events in each call.
+func keepAlive(ctx context.Context, consumer jetstream.Consumer) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for backoff.Sleep(ctx, tailExpiry/4) {
+			_, _ = consumer.Fetch(1, jetstream.FetchMaxBytes(1), jetstream.FetchMaxWait(time.Second)) // the next fetch reports a lost consumer
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 func (t *tail) deleteConsumer(ctx context.Context) {
+	if t.stopKeepAlive != nil {
+		t.stopKeepAlive()
+		t.stopKeepAlive = nil
+	}
 	if t.consumer != nil && t.driver.conn.IsConnected() {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()

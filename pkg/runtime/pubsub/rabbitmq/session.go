@@ -42,8 +42,12 @@ type session struct {
 	// interruptible has the queues whose consumer may be canceled at any time. An auto-delete queue would vanish, and a quorum
 	// queue may send messages after the confirmation, which the client discards.
 	interruptible []string
-	// exclusive says that the queue is for a broadcast, and ends with the session.
+	// exclusive says that the queue is for a broadcast, and ends with the session, unless that has timed out.
 	exclusive bool
+	// owner is the connection that has the exclusive queue. It is nil until that is declared.
+	owner *connection
+	// whyLost says why the channel's consumers have ended. It is nil until the session reads.
+	whyLost func() error
 }
 
 // Receive implements pubsub.Receiver.
@@ -59,6 +63,9 @@ func (s *session) receive(ctx context.Context, req contrib.SubscribeRequest) (ev
 		backoff.Sleep(ctx, time.Until(*at))
 	}
 	if ctx.Err() != nil {
+		if s.owner != nil {
+			s.deleteExclusive()
+		}
 		return nil, nil, ctx.Err()
 	}
 	// The client cannot interrupt a request, and other topics need the connection. So the response may come after Receive has returned.
@@ -69,7 +76,7 @@ func (s *session) receive(ctx context.Context, req contrib.SubscribeRequest) (ev
 		case opened <- err:
 		case <-ctx.Done():
 			if err == nil {
-				s.channel.release()
+				s.release()
 			}
 		}
 	}(ctx)
@@ -87,19 +94,39 @@ func (s *session) receive(ctx context.Context, req contrib.SubscribeRequest) (ev
 		stop()
 		// The server closes the whole connection if an acknowledgment follows the end of its channel.
 		running.Wait()
-		s.channel.release()
+		s.release()
 	}, nil
+}
+
+// release closes the session's channel, and deletes the queue of a broadcast that no later session continues.
+func (s *session) release() {
+	if s.owner != nil && !s.hasTimedOut() {
+		s.deleteExclusive()
+	}
+	s.channel.release()
+}
+
+// openChannel opens the session's first channel. Only its own connection can read an exclusive queue.
+func (s *session) openChannel(ctx context.Context) (channel, error) {
+	if s.owner == nil {
+		return s.receiving.channel(ctx)
+	}
+	c, err := s.owner.Channel()
+	if err != nil {
+		s.deleteExclusive()
+	}
+	return channel{c, s.owner}, err
 }
 
 // start opens the session's channel, and subscribes. After an error the session has no channel to release.
 func (s *session) start(ctx context.Context, req contrib.SubscribeRequest) (err error) {
-	s.channel, err = s.receiving.channel(ctx)
+	s.channel, err = s.openChannel(ctx)
 	if err != nil {
 		s.delayReconnect(ctx)
 		return err
 	}
 	if err := s.subscribe(ctx, req); err != nil {
-		s.channel.release()
+		s.release()
 		return fmt.Errorf("read the queue %s: %w", s.queue, err)
 	}
 	return nil
@@ -206,7 +233,7 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 		case <-ctx.Done():
 		}
 	}
-	cause := s.channel.watchLoss()
+	s.whyLost = s.channel.watchLoss()
 	if s.QueueDeclareMode == declareMode {
 		running.Go(func() { s.keepBound(ctx, req) })
 	}
@@ -215,8 +242,8 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 		if s.channel.conn.IsClosed() {
 			s.delayReconnect(ctx)
 		}
-		lost <- cause()
-		receiving.Restart(ctx, cause())
+		lost <- s.whyLost()
+		receiving.Restart(ctx, s.whyLost())
 	}
 	each := func(from *feed, f func(*amqp.Delivery)) {
 		others := s.renewer.filter(ctx, running, from.queue, from.most, from.messages(ctx, running), restart)

@@ -33,7 +33,8 @@ type Ordered interface {
 type Tail interface {
 	// Receive returns the events in the order of the topic, until ctx ends or an error occurs. The first successful call
 	// begins after the newest event. A later call, which follows the end of the last, continues after the last event that
-	// was passed on, or logs that events may be missing. After end, or a crash, the broker keeps nothing for the Tail.
+	// was passed on, or logs that events may be missing. Soon after end, or a crash, the broker keeps nothing for the Tail.
+	// An app that takes no events for a long time misses none.
 	//
 	// The sidecar keeps each event until the app is done with it, so a Delivery needs only its message and ID. The events
 	// of Pull and PullBatches are an exception: the driver delivers those again until they are acknowledged.
