@@ -42,7 +42,11 @@ const (
 
 // The table has row IDs, so that new spans are appended and the oldest ones share their pages. In files of earlier
 // releases, the table is WITHOUT ROWID, so no statement may name the row ID.
+//
+// Pages of 16 KiB save system calls and page splits, which BenchmarkReceive shows. The setting must precede the journal
+// mode, and an existing file keeps its page size.
 const schema = `
+PRAGMA page_size = 16384;
 PRAGMA journal_mode = WAL;
 CREATE TABLE IF NOT EXISTS spans (
 	trace TEXT, id TEXT, parent TEXT, service TEXT, name TEXT, start INTEGER, duration INTEGER, failed INTEGER, json TEXT,

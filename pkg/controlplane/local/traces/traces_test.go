@@ -224,17 +224,23 @@ func TestOldSpansAreDeleted(t *testing.T) {
 	require.Equal(t, "2", found[0][0].TraceID)
 }
 
-func TestSpansAreReplacedAndDeletedInBothLayouts(t *testing.T) {
-	for name, schema := range map[string]string{
-		"new file": "SELECT 1",
-		"file without row IDs": `CREATE TABLE spans (trace TEXT, id TEXT, parent TEXT, service TEXT, name TEXT, start INTEGER,
-			duration INTEGER, failed INTEGER, json TEXT, PRIMARY KEY (trace, id, service)) WITHOUT ROWID`,
+func TestSpansAreReplacedAndDeletedInEachLayout(t *testing.T) {
+	const table = `PRAGMA journal_mode = WAL;
+		CREATE TABLE spans (trace TEXT, id TEXT, parent TEXT, service TEXT, name TEXT, start INTEGER,
+		duration INTEGER, failed INTEGER, json TEXT, PRIMARY KEY (trace, id, service))`
+	for name, layout := range map[string]struct {
+		schema   string
+		pageSize int
+	}{
+		"new file":              {"SELECT 1", 16384},
+		"file with small pages": {table, 4096},
+		"file without row IDs":  {table + " WITHOUT ROWID", 4096},
 	} {
 		t.Run(name, func(t *testing.T) {
 			directory := t.TempDir()
 			db, err := sql.Open("sqlite", filepath.Join(directory, "spans.db"))
 			require.NoError(t, err)
-			_, err = db.ExecContext(t.Context(), schema)
+			_, err = db.ExecContext(t.Context(), layout.schema)
 			require.NoError(t, err)
 			require.NoError(t, db.Close())
 			s, err := traces.Open(directory)
@@ -249,6 +255,13 @@ func TestSpansAreReplacedAndDeletedInBothLayouts(t *testing.T) {
 			found, err := s.Traces(t.Context(), traces.Query{Limit: 10})
 			require.NoError(t, err)
 			require.Equal(t, [][]zipkin.Span{{replacement}}, found)
+
+			db, err = sql.Open("sqlite", filepath.Join(directory, "spans.db"))
+			require.NoError(t, err)
+			defer db.Close()
+			var pageSize int
+			require.NoError(t, db.QueryRowContext(t.Context(), "PRAGMA page_size").Scan(&pageSize))
+			require.Equal(t, layout.pageSize, pageSize)
 		})
 	}
 }
