@@ -10,7 +10,7 @@
 //
 // With -reminders 1000000, it kills a scheduler that has so many, and measures its next start instead.
 //
-// With -peers FOLDER, it installs Restate and DBOS there, and compares their workflow engines with ours instead.
+// With -peers FOLDER, it compares our workflow engine with Restate, Temporal and DBOS instead.
 //
 // CPU is the time that the measured processes used, by the kernel's account. That of
 // the load generator counts only where it is itself the client of a message broker.
@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
 	flags.IntVar(&o.reminders, "reminders", 0, "kill a scheduler that has so many reminders, and measure its next start")
-	flags.StringVar(&o.peers, "peers", "", "install Restate and DBOS with npm into this directory, and compare their workflow engines with ours")
+	flags.StringVar(&o.peers, "peers", "", "install Restate, DBOS and the SDK of Temporal with npm into this directory, and compare their workflow engines with ours")
 	flags.IntVar(&o.waiting, "waiting", 100_000, "the number of waiting workflows")
 	flags.IntVar(&o.finished, "finished", 100_000, "the number of workflows to list and purge, beside a tenth of it")
 	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare, proxy, starter, test or worker")

@@ -57,8 +57,8 @@ type effort struct {
 
 func (e effort) perStep(d time.Duration) time.Duration { return d / time.Duration(e.steps) }
 
-// comparePeers runs the same workflow from Node on our engine, Restate and DBOS. They take turns, so that a change in
-// the load of the machine meets all. other is another build of ours, or nil.
+// comparePeers runs the same workflow from Node on our engine, Restate, Temporal and DBOS. They take turns, so that a
+// change in the load of the machine meets all. other is another build of ours, or nil.
 func (b *bench) comparePeers(ctx context.Context, other *bench, out io.Writer) error {
 	contenders, err := b.contenders(ctx, other)
 	if err != nil {
@@ -89,7 +89,7 @@ func (b *bench) comparePeers(ctx context.Context, other *bench, out io.Writer) e
 	}
 	var text strings.Builder
 	table(&text, rows)
-	fmt.Fprintf(&text, "\nWorkflows have %d steps. DBOS is a library, so its app counts as its engine. SQLite and Restate's store are part of their engines.\n", shortChain)
+	fmt.Fprintf(&text, "\nWorkflows have %d steps. DBOS is a library, so its app counts as its engine. The stores of SQLite, Restate and Temporal are part of their engines.\n", shortChain)
 	fmt.Fprintln(&text, "Packages:", strings.Join(peerPackages, ", "))
 	_, err = io.WriteString(out, text.String())
 	return err

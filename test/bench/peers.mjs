@@ -8,6 +8,7 @@ import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
 import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
 
 const [engine, steps, port, ...args] = process.argv.slice(2);
 const step = async (n) => n + 1;
@@ -61,6 +62,22 @@ const engines = {
     await once(server, "listening");
     await post(`http://${admin}/deployments`, { uri: `http://127.0.0.1:${server.address().port}` });
     return (n) => post(`http://${ingress}/chain/${randomUUID()}/run`, n);
+  },
+
+  async temporal(address) {
+    const { Client, Connection } = await import("@temporalio/client");
+    const { DefaultLogger, NativeConnection, Runtime, Worker } = await import("@temporalio/worker");
+    Runtime.install({ logger: new DefaultLogger("ERROR"), shutdownSignals: [] });
+    const taskQueue = "bench";
+    const worker = await Worker.create({
+      connection: await NativeConnection.connect({ address }),
+      taskQueue,
+      workflowsPath: fileURLToPath(new URL("peers-temporal.mjs", import.meta.url)),
+      activities: { step },
+    });
+    worker.run();
+    const client = new Client({ connection: await Connection.connect({ address }) });
+    return (n) => client.workflow.execute("chain", { taskQueue, workflowId: randomUUID(), args: [n, Number(steps)] });
   },
 
   async dbos(systemDatabaseUrl) {

@@ -20,9 +20,13 @@ import (
 //go:embed peers.mjs
 var peerApp []byte
 
+//go:embed peers-temporal.mjs
+var temporalWorkflow []byte
+
 // peerPackages are on npm. The last one has only the program of Restate's server.
 var peerPackages = []string{
-	"@dapr/dapr@3.18.0", "@dbos-inc/dbos-sdk@5.3.0", "@restatedev/restate-sdk@1.17.2", restatePackage + "@1.8.1",
+	"@dapr/dapr@3.18.0", "@dbos-inc/dbos-sdk@5.3.0", "@restatedev/restate-sdk@1.17.2",
+	"@temporalio/client@1.28.0", "@temporalio/worker@1.28.0", "@temporalio/workflow@1.28.0", restatePackage + "@1.8.1",
 }
 
 var restatePackage = "@restatedev/restate-server-linux-" + strings.Replace(runtime.GOARCH, "amd64", "x64", 1)
@@ -38,6 +42,9 @@ func (b *bench) installPeers(ctx context.Context) error {
 	if output, err := command(ctx, "npm", append(args, peerPackages...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("npm install: %w\n%s", err, output)
 	}
+	if err := os.WriteFile(filepath.Join(b.peers, "peers-temporal.mjs"), temporalWorkflow, 0o600); err != nil {
+		return err
+	}
 	return os.WriteFile(filepath.Join(b.peers, "peers.mjs"), peerApp, 0o600)
 }
 
@@ -51,10 +58,11 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 		start func(context.Context, *contender) error
 	}
 	entries := []entry{
-		{contender{title: "ours after dapr init", peer: restateTitle, goal: 0.9, traced: true}, b.oursOnSQLite("NORMAL")},
+		{contender{title: "ours after dapr init", peer: restateTitle, goal: 1, traced: true}, b.oursOnSQLite("NORMAL")},
 		{contender{title: "ours on SQLite", peer: restateTitle, goal: 0.5}, b.oursOnSQLite("NORMAL")},
 		{contender{title: "ours on SQLite, each commit synced", peer: restateTitle}, b.oursOnSQLite("FULL")},
 		{contender{title: restateTitle}, b.startRestate},
+		{contender{title: "Temporal's development server", peer: restateTitle}, b.startTemporal},
 		{contender{title: "ours on PostgreSQL", peer: dbosTitle, goal: 0.6}, b.oursOnPostgres},
 		{contender{title: dbosTitle}, b.startDBOS},
 	}
@@ -174,6 +182,30 @@ func (b *bench) startRestate(ctx context.Context, c *contender) error {
 	}
 	c.engine = []*process{server}
 	return b.startApp(ctx, c, "restate", ingress, admin)
+}
+
+// startTemporal starts the server with its data in an SQLite file, because it would keep them in memory by default.
+func (b *bench) startTemporal(ctx context.Context, c *contender) error {
+	program, err := exec.LookPath("temporal")
+	if err != nil {
+		return fmt.Errorf("%w: install Temporal's CLI, which conda-forge has as temporalio-cli, or select other engines with -only", err)
+	}
+	ports, err := freePorts(1)
+	if err != nil {
+		return err
+	}
+	cmd := command(ctx, program, "server", "start-dev", "--headless", "--ip", "127.0.0.1", "--port", ports[0], "--log-level", "error",
+		"--db-filename", filepath.Join(b.home, "temporal.db"), "--dynamic-config-value", "frontend.enableServerVersionCheck=false")
+	cmd.Env = []string{"HOME=" + b.home}
+	server, err := b.keep(start(cmd, "127.0.0.1:"+ports[0]))
+	if err != nil {
+		return err
+	}
+	if err := server.wait(ctx, server.listens); err != nil {
+		return server.failed("wait for the server", err)
+	}
+	c.engine = []*process{server}
+	return b.startApp(ctx, c, "temporal", server.addr)
 }
 
 func (b *bench) startApp(ctx context.Context, c *contender, engine string, args ...string) error {
