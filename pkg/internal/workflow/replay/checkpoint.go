@@ -223,12 +223,11 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 			// replays the timer at the next checkpoint.
 			continue
 		}
-		now := absent
-		if a != nil {
-			now = stepOfAction(a)
+		if a == nil {
+			return h.changed(at, absent)
 		}
-		if was, _ := stepOfEvent(h[at]); !fits(was, now) {
-			return h.changed(at, now)
+		if !fits(h[at], a) {
+			return h.changed(at, stepOfAction(a))
 		}
 		if m := h.renamedWait(at, a.GetCreateTimer()); m != nil {
 			return m

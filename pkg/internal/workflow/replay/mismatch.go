@@ -190,16 +190,19 @@ func timerStep(wait *protos.TimerOriginExternalEvent) Step {
 	return Step{Kind: Timer}
 }
 
-// fits reports whether the step that the code begins can take the result of a recorded step. Only kinds and names
-// count. A timer and a wait for an event match each other, because older SDKs record a wait's timeout as a plain timer.
-func fits(was, now Step) bool {
+// fits reports whether the step that an action begins can take the result of a recorded step. Only kinds and names count.
+// A timer without an origin also matches a wait for an event, because older SDKs record a wait's timeout that way.
+func fits(recorded *protos.HistoryEvent, a *protos.WorkflowAction) bool {
+	was, _ := stepOfEvent(recorded)
+	now := stepOfAction(a)
+	created, timer := recorded.GetTimerCreated(), a.GetCreateTimer()
 	switch {
-	case was.Kind == Wait && now.Kind == Wait:
-		return strings.EqualFold(was.Name, now.Name)
-	case was.Kind == Wait || was.Kind == Timer:
-		return now.Kind == Wait || now.Kind == Timer
+	case created == nil || timer == nil:
+		return was == now
+	case created.GetOrigin() == nil || timer.GetOrigin() == nil:
+		return true
 	}
-	return was == now
+	return was.Kind == now.Kind && strings.EqualFold(was.Name, now.Name)
 }
 
 // endless reports whether an action creates a timer that never fires. Newer SDKs create such a timer when a workflow

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 )
 
-func TestARenamedWaitOfJavaIsAMismatch(t *testing.T) {
+func TestAChangedWaitIsAMismatch(t *testing.T) {
 	const renamed = "step 1 of w was a wait for the event a, and is now a wait for the event "
 	for name, c := range map[string]struct {
 		id             int
@@ -25,6 +25,10 @@ func TestARenamedWaitOfJavaIsAMismatch(t *testing.T) {
 		"upgrade from no names":  {1, ``, `name:"a"`, ""},
 		"a renamed sleep":        {0, `name:"a"`, `name:"b"`, ""},
 		"a sleep after a wait":   {1, `name:"a" createTimer{}`, `name:"b" createTimer{}`, ""},
+		"a sleep before a wait":  {1, `externalEvent{name:"a"}`, `createTimer{}`, "step 1 of w was a wait for the event a, and is now a timer"},
+		"that sleep removed":     {1, `createTimer{}`, `externalEvent{name:"a"}`, "step 1 of w was a timer, and is now a wait for the event a"},
+		"upgrade to origins":     {1, ``, `externalEvent{name:"a"}`, ""},
+		"downgrade from origins": {1, `externalEvent{name:"a"}`, ``, ""},
 		"another case in Python": {1, `externalEvent{name:"a"}`, `externalEvent{name:"A"}`, ""},
 	} {
 		var req protos.WorkflowRequest
