@@ -279,6 +279,30 @@ func TestResultWaitsForItsInstance(t *testing.T) {
 	})
 }
 
+func TestAResultOnItsWayToAnOwnerThatLeavesIsNotProducedAgain(t *testing.T) {
+	for _, next := range []string{"b", "c"} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			c.set("b", errors.New("no owner"))
+			c.runners["a"].Start(task("e", 0, false))
+			(<-c.started).end <- nil
+			synctest.Wait()
+			assert.False(t, c.runners["b"].Busy(), "a copy delays no shutdown")
+
+			c.mu.Lock()
+			c.hosts = []string{"b", "c"}
+			c.mu.Unlock()
+			c.runners[next].Start(task("e", 0, true))
+			assert.Zero(t, c.waiting())
+			c.set("b", nil)
+			assert.Equal(t, "shop x::1 e: from b", <-c.results)
+
+			assert.Zero(t, c.waiting())
+			c.runners[next].Start(task("e", 0, false))
+			assert.Equal(t, 1, c.waiting(), "the copy has expired")
+		})
+	}
+}
+
 func TestFormerOwnerRepeatsNothing(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.set("b", nil)

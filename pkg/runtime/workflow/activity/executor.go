@@ -22,10 +22,12 @@ type executor struct {
 	// excused has the admission.Excuses of each taskRef whose last run has failed during an overload.
 	excused *lru.Cache
 
-	mu       sync.Mutex // also protects all runs and reservations
-	runs     map[key]*run
-	reserved map[ticket]*reservation
-	paces    *lru.Cache // of *pace, by the name of the activity
+	mu   sync.Mutex // also protects all runs and reservations
+	runs map[key]*run
+	// copyBytes is the size of the results that keepCopy keeps.
+	copyBytes int
+	reserved  map[ticket]*reservation
+	paces     *lru.Cache // of *pace, by the name of the activity
 }
 
 func newExecutor(env *environment) *executor {
@@ -60,5 +62,10 @@ func (e *executor) eachUnfinished(visit func(k key, name string)) {
 func (e *executor) busy() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return len(e.runs) > 0
+	for _, known := range e.runs {
+		if known.users > known.copies {
+			return true
+		}
+	}
+	return false
 }

@@ -20,6 +20,8 @@ const (
 	// linger is how long a result stays here after another sidecar has committed it. That sidecar may have read the history
 	// before the commit, and be about to ask for the task. If no replica knew the task, it would run again.
 	linger = 10 * time.Second
+	// maxCopies limits the bytes of the results that keepCopy keeps, and copyOverhead is what each costs beside its own.
+	maxCopies, copyOverhead = 8 << 20, 512
 )
 
 // keep records a result that no worker of this sidecar has produced, such as another replica's. It returns a finished run,
@@ -100,4 +102,29 @@ func (e *executor) deliverInBackground(k key, name string, finished *run) {
 	if e.life.Err() == nil {
 		e.working.Go(func() { e.deliver(e.life, k, name, finished) })
 	}
+}
+
+// keepCopy leaves a run whose result goes to the owner of its instance, but keeps a success for linger if there is room.
+// For example, the owner's worker disconnects in a rollout while the result is on its way. The new owner does not ask
+// that sidecar, which has left the table, and would repeat the task. A failure is not kept, because a retry may follow.
+func (e *executor) keepCopy(k key, finished *run, size int) {
+	size += copyOverhead
+	e.mu.Lock()
+	keeps := finished.result.GetTaskCompleted() != nil && e.copyBytes+size <= maxCopies
+	if keeps {
+		e.copyBytes += size
+		finished.copies++
+	}
+	e.mu.Unlock()
+	if !keeps {
+		e.leave(k, finished)
+		return
+	}
+	time.AfterFunc(linger, func() {
+		e.mu.Lock()
+		e.copyBytes -= size
+		finished.copies--
+		e.mu.Unlock()
+		e.leave(k, finished)
+	})
 }

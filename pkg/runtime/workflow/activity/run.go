@@ -16,8 +16,9 @@ var errWithdrawn = fmt.Errorf("%w: %w", errNoSlot, workers.ErrNoWorker)
 
 // run is a task that a worker of this sidecar runs, or whose result this sidecar has.
 type run struct {
-	users int // the callers that have joined and not left; executor.mu protects it
-	name  string
+	// users counts the callers that have joined and not left, and copies those of them that are keepCopy. executor.mu protects both.
+	users, copies int
+	name          string
 	// stopWaiting cancels the task's waits for a slot and a worker. It is nil for a result that keep has added.
 	stopWaiting context.CancelCauseFunc
 	// done is closed when result or err is set.

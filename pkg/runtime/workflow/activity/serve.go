@@ -83,8 +83,8 @@ func (e *executor) serveExecute(ctx context.Context, c *host.Call) (*app.Respons
 		e.deliverInBackground(k, event.GetTaskScheduled().GetName(), finished)
 		return nil, ctx.Err()
 	}
-	defer e.leave(k, finished)
 	data, err := proto.Marshal(finished.result)
+	e.keepCopy(k, finished, len(data))
 	return &app.Response{Status: http.StatusOK, Data: data}, err
 }
 
