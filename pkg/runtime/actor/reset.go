@@ -39,7 +39,7 @@ func (h httpCallbacks) reset(ctx context.Context, actor Ref) error {
 	case !isJavaScript:
 		return h.deactivate(ctx, actor)
 	case host.Confirms(failure):
-		return fmt.Errorf("%w: %w", host.ErrActivation, failure)
+		return fmt.Errorf("%w, or a hook has thrown although no method of yours has run: %w", host.ErrActivation, failure)
 	}
 	return failure
 }

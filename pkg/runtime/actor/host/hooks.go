@@ -12,7 +12,8 @@ import (
 
 // A reset runs hooks of the app, which use state. They belong to a stale instance, or to a new one that the reset has activated
 // because the app has restarted. A stale instance is not activated again, so only a new one reads state when it is asked to
-// activate. Its writes are stored. All others are discarded, because a save of a cached field looks like any other.
+// activate. The writes of that activation are stored. All others are discarded, because a save of a field looks like any other,
+// and the field may be stale, or have its default because only a method would load it.
 
 // maxDiscarded limits the bytes of the discarded writes that an actor's hooks can read back.
 const maxDiscarded = 4 << 20
@@ -29,11 +30,13 @@ type reset struct {
 	isNew bool
 }
 
+func (r *reset) isActivatingNew() bool { return r.isNew && r.activating.Load() }
+
 type resetKey struct{}
 
 // Activating is for a Handler's Deactivate with the reason Stale, and takes its context. It calls request, which must make the app
 // run nothing but the activation of an actor that it does not have. If the app reads the actor's state meanwhile, and has not
-// written it before, its instance is new, and the writes of the reset are stored.
+// written it before, its instance is new, and its writes during request are stored.
 func Activating(ctx context.Context, request func()) {
 	if r, ok := ctx.Value(resetKey{}).(*reset); ok {
 		r.activating.Store(true)
@@ -97,7 +100,7 @@ func (h *Host) stateOfNewInstance(a Actor, name string) *fenced.State {
 	return nil
 }
 
-// discard reports whether a transaction may come from the hooks of a stale instance, and then keeps it for their reads. It must
+// discard reports whether a transaction may come from the hooks of a stale or unused instance, and then keeps it for their reads. It must
 // not be stored. It must not fail either, because the JavaScript SDK crashes if a deactivation fails.
 func (h *Host) discard(a Actor, name string, operations []state.Operation) bool {
 	h.mu.Lock()
@@ -108,7 +111,7 @@ func (h *Host) discard(a Actor, name string, operations []state.Operation) bool 
 	}
 	isStale := m.state != nil && m.state.Freshness() == fenced.Stale
 	isLeaving := isStale && !m.instance.toldToDeactivate.IsZero()
-	isBeingReset := m.reset != nil && !m.reset.isNew
+	isBeingReset := m.reset != nil && !m.reset.isActivatingNew()
 	if !isLeaving && !isBeingReset {
 		return false
 	}

@@ -50,7 +50,7 @@ func (r *replica) onNextReset(onActivate, onDeactivate func(), result error) {
 	}
 }
 
-func TestAResetStoresTheWritesOfANewInstance(t *testing.T) {
+func TestAResetStoresOnlyTheActivationOfANewInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := staleReplica(t)
 		a.onNextReset(func() {
@@ -58,10 +58,10 @@ func TestAResetStoresTheWritesOfANewInstance(t *testing.T) {
 			a.write(put("n", "10"), put("session", "open"), put("pending", "5"))
 		}, func() {
 			assert.Equal(t, "open", a.read("session"))
-			a.write(drop("pending"), put("flushed", "5"))
+			a.write(drop("pending"), put("flushed", "5"), put("n", "0")) // No method has loaded its field n.
 		}, nil)
 		require.Equal(t, 11, a.must("1", "add"))
-		require.Equal(t, []string{"open", "", "5"}, []string{a.stored("session"), a.stored("pending"), a.stored("flushed")})
+		require.Equal(t, []string{"open", "5", ""}, []string{a.stored("session"), a.stored("pending"), a.stored("flushed")})
 		a.moveAll()
 		a.must("1", "get")
 		require.Equal(t, 1, a.resets())

@@ -80,7 +80,7 @@ type Handler interface {
 	// Deactivate makes the app forget an actor. The actor can still use its state. If ctx ends, or the error
 	// wraps ErrNotRun, the app may remember an outdated state, so Deactivate is called again before the next turn.
 	// Unless the result Confirms the deactivation, Deactivate is called with the reason Stale when the actor returns from
-	// another host. The app may then not have the actor, and its writes are discarded, except after Activating.
+	// another host. The app may then not have the actor, and its writes are discarded, except during Activating.
 	Deactivate(ctx context.Context, a Actor, why Reason) error
 }
 
