@@ -52,7 +52,11 @@ func (c Client) Invoke(ctx context.Context, call Call) (io.ReadCloser, error) {
 		return res.Body, nil
 	}
 	defer res.Body.Close()
-	return nil, failed(res, fmt.Sprintf("error invoking app %s: %s%s", call.AppID, c.exitNote, res.Status))
+	err = failed(res, fmt.Sprintf("error invoking app %s: %s%s", call.AppID, c.exitNote, res.Status))
+	if allowed := res.Header.Get("Allow"); res.StatusCode == http.StatusMethodNotAllowed && allowed != "" {
+		err = fmt.Errorf("%w; the route takes the verb %.100s", err, allowed)
+	}
+	return nil, err
 }
 
 // markedHeader returns the header of a call or an event for a session, which may be "".
@@ -67,7 +71,8 @@ func markedHeader(contentType, session string) http.Header {
 // AppNotFound returns an error that wraps ErrAppNotFound and names the apps that run.
 func AppNotFound(appID string, running []instances.Instance) error {
 	if len(running) == 0 {
-		return fmt.Errorf("app ID %s %w: no app runs on this machine; start one with \"dapr run\"", appID, ErrAppNotFound)
+		return fmt.Errorf(`app ID %s %w: no app runs on this machine; start one with "dapr run", or use --kubernetes for a cluster, or --sidecars for containers`,
+			appID, ErrAppNotFound)
 	}
 	var ids []string
 	for _, i := range running {

@@ -102,7 +102,7 @@ func (f Finder) Find(ctx context.Context, namespace, appID string) (Set, error) 
 // choose is Find among the sidecars of this machine.
 func choose(running []instances.Instance, namespace, appID string) ([]instances.Instance, error) {
 	if len(running) == 0 {
-		return nil, errors.New(`no app runs on this machine: start one with "dapr run", or use --kubernetes for a cluster`)
+		return nil, errors.New(`no app runs on this machine: start one with "dapr run", or use --kubernetes for a cluster, or --sidecars for containers`)
 	}
 	var namespaces []string
 	for _, i := range running {
@@ -154,18 +154,20 @@ func (f Finder) findPods(ctx context.Context, namespace, appID string) (Set, err
 	if err != nil {
 		return nil, err
 	}
-	var staying, ending Set
+	var ready, starting, ending Set
 	for _, s := range all {
 		switch {
 		case !s.Pod.Running() || appID != "" && s.AppID != appID:
 		case s.Pod.Ending():
 			ending = append(ending, s)
+		case s.Pod.Ready():
+			ready = append(ready, s)
 		default:
-			staying = append(staying, s)
+			starting = append(starting, s)
 		}
 	}
-	// After a restart, calls must go to a new pod. The old ones can still have actors and events.
-	if found := slices.Concat(staying, ending); len(found) > 0 {
+	// During a rollout, calls must go to a pod that is ready and stays. The others can still have actors and events.
+	if found := slices.Concat(ready, starting, ending); len(found) > 0 {
 		return found, nil
 	}
 	if err := scaledtozero.Refuse(ctx, f.Cluster.Clientset.AppsV1(), namespace, appID); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
-func TestPodsThatAreEndingComeLast(t *testing.T) {
+func TestReadyPodsComeFirstAndEndingOnesLast(t *testing.T) {
 	pod := func(name string, deleted *metav1.Time) *corev1.Pod {
 		return &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, DeletionTimestamp: deleted},
@@ -19,12 +19,14 @@ func TestPodsThatAreEndingComeLast(t *testing.T) {
 			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
 		}
 	}
-	cluster := &kubernetes.Client{Clientset: fake.NewClientset(pod("a", new(metav1.Now())), pod("b", nil), pod("c", nil))}
+	ready := pod("d", nil)
+	ready.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "daprd", Ready: true}}
+	cluster := &kubernetes.Client{Clientset: fake.NewClientset(pod("a", new(metav1.Now())), pod("b", nil), pod("c", nil), ready)}
 	found, err := Finder{Cluster: cluster}.Find(t.Context(), "default", "")
 	require.NoError(t, err)
 	var names []string
 	for _, one := range found {
 		names = append(names, one.Name)
 	}
-	require.Equal(t, []string{"b", "c", "a"}, names)
+	require.Equal(t, []string{"d", "b", "c", "a"}, names)
 }
