@@ -266,7 +266,7 @@ func fromDeployment(d *appsv1.Deployment) Workload {
 	w := Workload{
 		Kind: "Deployment", Name: d.Name, selector: d.Spec.Selector, appID: inject.AppID(d.Spec.Template.Annotations),
 		Wanted: replicas(d.Spec.Replicas),
-		Ready:  min(d.Status.UpdatedReplicas, d.Status.AvailableReplicas),
+		Ready:  newAndReady(d.Status.Replicas, d.Status.UpdatedReplicas, d.Status.AvailableReplicas),
 	}
 	for _, condition := range d.Status.Conditions {
 		if condition.Type == appsv1.DeploymentReplicaFailure && condition.Status == corev1.ConditionTrue {
@@ -282,12 +282,19 @@ func fromStatefulSet(s *appsv1.StatefulSet) Workload {
 	w := Workload{
 		Kind: "StatefulSet", Name: s.Name, selector: s.Spec.Selector, appID: inject.AppID(s.Spec.Template.Annotations),
 		Wanted: replicas(s.Spec.Replicas),
-		Ready:  min(s.Status.UpdatedReplicas, s.Status.AvailableReplicas),
+		Ready:  newAndReady(s.Status.Replicas, s.Status.UpdatedReplicas, s.Status.AvailableReplicas),
 	}
 	w.Done = s.Status.ObservedGeneration >= s.Generation && s.Status.Replicas == w.Wanted && s.Status.AvailableReplicas == w.Wanted &&
 		// With the strategy OnDelete, old pods stay until somebody deletes them.
 		(s.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType || s.Status.UpdatedReplicas == w.Wanted)
 	return w
+}
+
+// newAndReady returns how many pods of the newest template are known to be ready. The status does not say which pods are
+// available. With one old pod, one new pod and one available pod, that may be the old one.
+func newAndReady(all, updated, available int32) int32 {
+	old := max(0, all-updated)
+	return max(0, min(updated, available-old))
 }
 
 // replicas returns the number of replicas, which is 1 by default.

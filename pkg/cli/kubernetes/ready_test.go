@@ -160,6 +160,14 @@ func TestWaitReadyNamesTheProblems(t *testing.T) {
   stuck: its pods are ready, but do not use the newest template yet`)
 }
 
+func TestAnOldPodDoesNotCountAsReady(t *testing.T) {
+	rolling := deployment("orders", 1, 1)
+	rolling.Status.Replicas = 2
+	workloads, err := (&Client{Clientset: fake.NewClientset(rolling)}).Workloads(t.Context(), theNamespace, "")
+	require.NoError(t, err)
+	require.Equal(t, "orders (0 of 1 ready)", workloads[0].String())
+}
+
 func TestWaitReadyIsCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
