@@ -142,7 +142,8 @@ func (im *importer) announce(ctx context.Context, found statetransfer.RowsResult
 	}
 	for _, t := range im.targets {
 		if t.source.TableID != "" && t.source.TableID != t.TableID {
-			im.Warn("The store %s (%s) is not the table that was exported. For a restore in place, name the app's own resources", t.Name, t.Type)
+			im.Warn("The store %s (%s) is not the table that was exported. That is right if the former one is lost, or the app moves. "+
+				"Otherwise, check that you have named the right app and resources", t.Name, t.Type)
 		}
 	}
 	loss := strings.Join(losses, ", and ") + ", to return to " + im.result.Exported.Format(time.RFC3339)

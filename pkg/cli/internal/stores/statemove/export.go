@@ -30,6 +30,7 @@ func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o Expor
 	e.contents = formerbackup.NewContents(now)
 	e.summary.Live = o.Live
 	e.summary.Torn = o.Force && !o.Live
+	o.isExport = true
 	if o.Live {
 		site = liveSite{site}
 		e.entries = make(entrySet)

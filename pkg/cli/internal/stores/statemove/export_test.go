@@ -121,3 +121,15 @@ func TestAnExportCreatesNoDatabaseInTheWrongDirectory(t *testing.T) {
 		require.NoError(t, m.CheckSource([]string{"another"}))
 	}
 }
+
+func TestOnlyAnExportIsAdvisedToBeLive(t *testing.T) {
+	site := newFakeSite(t)
+	site.addWriter()
+	_, err := Export(t.Context(), site, io.Discard, time.Now(), ExportOptions{Options: site.options()})
+	require.ErrorContains(t, err, "(dapr stop shop), or export a snapshot with --live")
+
+	site = newFakeSite(t)
+	site.addWriter()
+	_, err = site.importVersion1(ImportOptions{Options: site.options()})
+	require.ErrorContains(t, err, "(dapr stop shop), or accept the risk")
+}

@@ -33,6 +33,8 @@ type Options struct {
 	// Progress and Warn are required. The arguments of Warn can have users' text.
 	Progress *Progress
 	Warn     func(format string, args ...any)
+
+	isExport bool
 }
 
 func (o *Options) selects(store string) bool {
@@ -116,7 +118,7 @@ func (s *session) withoutWriters(ctx context.Context, stores []statetransfer.Sto
 			began := time.Now()
 			// One failed search does not end hours of work. The search after the work must succeed.
 			if writers, _ := s.site.Writers(ctx, shared); len(writers) > 0 {
-				return s.refuse(describeWriters(writers))
+				return s.refuseWriters(writers)
 			}
 			pause = min(max(writerPauseFactor*time.Since(began), shortestWriterPause), longestWriterPause)
 		}
@@ -136,7 +138,7 @@ func (s *session) checkWriters(ctx context.Context, shared []string) error {
 	case err != nil:
 		return err
 	case len(writers) > 0:
-		return s.refuse(describeWriters(writers))
+		return s.refuseWriters(writers)
 	}
 	return nil
 }
@@ -154,6 +156,14 @@ func describeWriters(writers []Writer) (problem, fix string) {
 		fix += " (" + strings.Join(commands, "; ") + ")"
 	}
 	return examples(names, len(names), ", ") + " could change the state meanwhile", fix
+}
+
+func (s *session) refuseWriters(writers []Writer) error {
+	problem, fix := describeWriters(writers)
+	if s.isExport {
+		fix += ", or export a snapshot with --live"
+	}
+	return s.refuse(problem, fix)
 }
 
 // refuse returns an error about a problem that Force overrides. With Force, it only warns.
