@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	kitstrings "github.com/dapr/kit/strings"
+
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
@@ -74,7 +76,7 @@ func retype(c *resource.Component, typ, version string) {
 func (r *resources) mountSecrets(c *resource.Component, dir string) {
 	file := pathsetting.Base{Home: r.home, Dir: dir}.SecretsFile(literal(c, "secretsFile"))
 	key := c.Name() + ".json"
-	r.SecretFiles[key] = SecretFile{Path: file, Optional: strings.EqualFold(literal(c, "optional"), "true")}
+	r.SecretFiles[key] = SecretFile{Path: file, Optional: kitstrings.IsTruthy(literal(c, "optional"))}
 	remove(c, "secretsFile")
 	setDefault(c, "secretsFile", path.Join(projectchart.SecretsDir, key))
 }

@@ -66,6 +66,7 @@ func (r *resources) loadConfiguration(app runfile.App) *resource.Configuration {
 		r.refuse("%v", err)
 		return resource.NewConfiguration()
 	}
+	r.report(config.Warnings)
 	return config
 }
 

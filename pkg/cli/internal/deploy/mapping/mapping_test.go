@@ -196,6 +196,16 @@ func TestSecretsStayOutOfTheValues(t *testing.T) {
 	assert.Equal(t, map[string][]byte{"vault.json": []byte(`{"key": "secret-4"}`)}, content)
 }
 
+func TestAnOptionalFileOfSecretsIsReadAsTheSidecarReadsIt(t *testing.T) {
+	p, err := project(t, files{
+		"dapr.yaml":        "version: 1\napps:\n- {appID: orders, appDirPath: ., resourcesPaths: [resources]}\n",
+		".dockerignore":    "vault.json\n",
+		"resources/s.yaml": component("vault", "secretstores.local.file", `{name: secretsFile, value: vault.json}, {name: optional, value: "yes"}`),
+	})
+	require.NoError(t, err)
+	assert.True(t, p.SecretFiles["vault.json"].Optional)
+}
+
 func TestSecretsStayOutOfTheImages(t *testing.T) {
 	given := files{
 		"dapr.yaml":        "version: 1\napps:\n- {appID: orders, appDirPath: ., envFile: env/production, resourcesPaths: [resources]}\n",
@@ -273,11 +283,22 @@ func TestRefusals(t *testing.T) {
 		"names a file of this machine":         resources(component("c", "crypto.dapr.localstorage", "{name: path, value: keys}")),
 		`does not accept the name "myStore"`:   resources(component("myStore", "state.sqlite", "{name: connectionString, value: s.db}")),
 		"too long for a table":                 resources(component(strings.Repeat("s", 25), "state.sqlite", "{name: connectionString, value: s.db}")),
-		"a.yaml:":                              resources("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\n"),
+		"did you mean scopes":                  resources(component("c", "bindings.http", `{name: url, value: "http://a"}`) + "scope: [a]\n"),
+		"did you mean maxAttempts": {
+			"dapr.yaml":   apps("{appID: a, appDirPath: ., configFilePath: config.yaml}"),
+			"config.yaml": "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec: {workflow: {activityRetries: [{maxAttempt: 3}]}}\n",
+		},
+		"a.yaml:": resources("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\n"),
 	} {
 		_, err := project(t, given)
 		if assert.ErrorContains(t, err, want) {
 			assert.NotContains(t, err.Error(), "hunter2")
 		}
 	}
+}
+
+func TestAnUnknownFieldGetsAWarning(t *testing.T) {
+	p, err := project(t, files{"resources/a.yaml": component("c", "bindings.http", `{name: url, value: "http://a"}`) + "purpose: mail\n"})
+	require.NoError(t, err)
+	assert.Contains(t, strings.Join(p.Warnings, "\n"), "purpose: unknown field")
 }

@@ -46,9 +46,23 @@ func (r *resources) addComponentsOf(app runfile.App) {
 	for _, mistake := range loaded.Mistakes {
 		r.refuse("%v", mistake)
 	}
+	r.report(loaded.Warnings)
 	for _, one := range loaded.Resources {
 		if one.Head().Kind != resource.KindConfiguration {
+			r.report(one.Head().Warnings)
 			r.add(one, app)
+		}
+	}
+}
+
+// report shows the mistakes with which a resource still loads. A sidecar in the cluster cannot, because it gets only the
+// known fields. Like "dapr lint", it refuses a misspelled field.
+func (r *resources) report(warnings []*resource.Error) {
+	for _, w := range warnings {
+		if w.Meant != "" {
+			r.refuse("%v", w)
+		} else {
+			r.warn("%v", w)
 		}
 	}
 }
