@@ -10,7 +10,7 @@ spec:
     matchLabels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"postgres"}
   policyTypes: [Ingress]
   ingress:
-  - from: [{podSelector: {matchLabels: {dapr.io/project: "shop"}}}]
+  - from: [{podSelector: {matchLabels: {deploy.dapr.io/project: "shop"}}}]
     ports: [{port: 5432}]
 
 ---
@@ -25,7 +25,7 @@ spec:
     matchLabels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"redis"}
   policyTypes: [Ingress]
   ingress:
-  - from: [{podSelector: {matchLabels: {dapr.io/project: "shop"}}}]
+  - from: [{podSelector: {matchLabels: {deploy.dapr.io/project: "shop"}}}]
     ports: [{port: 6379}]
 
 ---
@@ -66,8 +66,8 @@ spec:
     matchLabels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"billing"}
   template:
     metadata:
-      # The servers admit this label. No selector has it, so the pod of "dapr state export" keeps it.
-      labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"billing","dapr.io/project":"shop"}
+      # The servers admit this label. The pod of "dapr state export" keeps it, unlike those of selectors and those that begin with dapr.io/.
+      labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"billing","deploy.dapr.io/project":"shop"}
       annotations:
         dapr.io/app-id: billing
         dapr.io/app-port: "8080"
@@ -144,8 +144,8 @@ spec:
     matchLabels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"orders"}
   template:
     metadata:
-      # The servers admit this label. No selector has it, so the pod of "dapr state export" keeps it.
-      labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"orders","dapr.io/project":"shop"}
+      # The servers admit this label. The pod of "dapr state export" keeps it, unlike those of selectors and those that begin with dapr.io/.
+      labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"orders","deploy.dapr.io/project":"shop"}
       annotations:
         dapr.io/app-id: orders
         dapr.io/app-port: "8080"

@@ -70,7 +70,7 @@ spec:
     matchLabels: {{ $labels }}
   policyTypes: [Ingress]
   ingress:
-  - from: [{podSelector: {matchLabels: {dapr.io/project: {{ toJson .root.Release.Name }}}}}]
+  - from: [{podSelector: {matchLabels: {deploy.dapr.io/project: {{ toJson .root.Release.Name }}}}}]
     ports: [{port: {{ .port }}}]
 ---
 apiVersion: apps/v1

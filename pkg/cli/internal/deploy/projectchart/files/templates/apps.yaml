@@ -54,8 +54,8 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      # The servers admit this label. No selector has it, so the pod of "dapr state export" keeps it.
-      labels: {{ set (fromJson $labels) "dapr.io/project" $.Release.Name | toJson }}
+      # The servers admit this label. The pod of "dapr state export" keeps it, unlike those of selectors and those that begin with dapr.io/.
+      labels: {{ set (fromJson $labels) "deploy.dapr.io/project" $.Release.Name | toJson }}
       annotations:
         {{- toYaml $annotations | nindent 8 }}
     spec:
