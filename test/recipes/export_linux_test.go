@@ -23,9 +23,11 @@ func TestComposeExport(t *testing.T) {
 		echo '{"key": "k1"}' >shop/secrets.json
 		printf 'HIDDEN="it'"'"'s \\"\\$HOME\\" \\\\ #"\n' >shop/.env
 		sed -i 's/^common:/&\n  envFile: .env\n  env: {SHOWN: "${1}$$ $(x)"}/' shop/dapr.yaml
+		sed -i 's/^if __name__ == "__main__":/&\n    import time; time.sleep(8)/' shop/orders.py
 		dapr deploy -f shop --export shop/compose --format compose --upload-secrets`, bin)
 	e.ProvideBases(t, filepath.Join(dir, "shop/Dockerfile"))
 	p := e.Up(t, filepath.Join(dir, "shop/compose"))
+	require.NoError(t, call(e.Client(), "127.0.0.1", "healthz", "", ""), "up --wait has waited for an app that listens late")
 	inApp := func(expression string) string {
 		t.Helper()
 		return p.Compose(t, "exec", "-T", "orders", "python", "-c", "import os; print("+expression+")")

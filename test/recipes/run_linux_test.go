@@ -37,7 +37,7 @@ func TestRunAsTheFirstProcess(t *testing.T) {
 		})
 		require.Equal(t, 7, c.Wait())
 		require.Contains(t, c.Log(), "set DAPR_SAME_USER_ONLY=false")
-		require.Contains(t, c.Log(), "mount a writable volume at /runtime/.dapr/data")
+		require.Contains(t, c.Log(), `run "chown -R 1000 /runtime/.dapr/data"`)
 	})
 
 	t.Run("serves from a read-only container", func(t *testing.T) {

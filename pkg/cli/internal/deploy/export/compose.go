@@ -204,7 +204,10 @@ func (c *Compose) addApp(d *appsv1.Deployment) error {
 		ports = append(ports, fmt.Sprintf("127.0.0.1:%d:%d", projectchart.AppPort+len(c.Sidecars), own.Port))
 	}
 	c.Sidecars = append(c.Sidecars, address)
-	c.add(network, tree{"image": literal(c.Values.Redis.Image), "entrypoint": []string{"sleep", "infinity"}, "init": true, "ports": ports})
+	// An app's image may have no program for a health check. So this container has the check that "up --wait" needs: the
+	// sidecar is ready once the app listens.
+	ready := healthCheck("wget", "-q", "-O", "/dev/null", fmt.Sprintf("http://127.0.0.1:%d/v1.0/healthz", portforward.SidecarPort))
+	c.add(network, tree{"image": literal(c.Values.Redis.Image), "entrypoint": []string{"sleep", "infinity"}, "init": true, "ports": ports, "healthcheck": ready})
 
 	inNetwork := "service:" + network
 	c.add(sidecar, tree{
