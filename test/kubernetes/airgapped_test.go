@@ -67,7 +67,7 @@ func TestAirGapped(t *testing.T) {
 }
 
 // removeImages removes the images whose names contain a text.
-func (c cluster) removeImages(t *testing.T, text string) {
+func (c cluster) removeImages(t testing.TB, text string) {
 	t.Helper()
 	for image := range strings.FieldsSeq(c.images(t)) {
 		if strings.Contains(image, text) {

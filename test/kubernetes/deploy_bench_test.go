@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -82,7 +81,7 @@ func (p *project) forwardSidecar(b *testing.B) (port string) {
 	return regexp.MustCompile(`:(\d+) ->`).FindStringSubmatch(screen.text())[1]
 }
 
-// timeCheck returns the time from the push to the end of the check, and the peak memory in KiB of the largest process.
+// timeCheck returns the time from the push to the end of the check, and the peak memory of the CLI until then, in KiB.
 func (p *project) timeCheck(b *testing.B) (took time.Duration, peak int64) {
 	screen := &background{}
 	cmd := exec.CommandContext(b.Context(), p.cli, p.args()...)
@@ -97,6 +96,12 @@ func (p *project) timeCheck(b *testing.B) (took time.Duration, peak int64) {
 	}
 	begin := await("✅  Pushing")
 	took = await("✅  Replaying 1000").Sub(begin)
+	// The resource usage of an ended child would include the memory of this process, which the child shares until its exec.
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+	require.NoError(b, err)
+	_, line, _ := strings.Cut(string(status), "VmHWM:")
+	_, err = fmt.Sscan(line, &peak)
+	require.NoError(b, err)
 	require.NoError(b, cmd.Wait(), screen.text())
-	return took, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss
+	return took, peak
 }

@@ -42,7 +42,7 @@ func TestDeployOtherProjects(t *testing.T) {
 
 			// A new variable makes the command replay the waiting order with this language's SDK.
 			out := c.dapr(t, p.args("--set", "apps.orders.env.CHANGED=yes")...)
-			require.Contains(t, out, "✅  Replaying 1 unfinished workflow of orders")
+			require.Contains(t, out, "✅  Replaying 1 workflow of orders")
 			p.invoke(t, "orders", "-m", "orders/piano-1/approve")
 			p.awaitGet(t, "billing", "invoices/piano-1", "5000")
 			c.dapr(t, "undeploy", "-f", p.name)

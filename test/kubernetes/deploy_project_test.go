@@ -47,6 +47,7 @@ func (c cluster) removeProjects(t testing.TB, names ...string) {
 	t.Helper()
 	c.kubectl(t, append([]string{"delete", "namespace", "--ignore-not-found"}, names...)...)
 	c.dapr(t, "uninstall", "-k", "--all", "--yes")
+	c.removeImages(t, "127.0.0.1:") // Otherwise loadRuntime would take the registry's image for its own.
 }
 
 func (p *project) path(file string) string { return filepath.Join(p.home, p.name, file) }

@@ -47,6 +47,7 @@ func TestDeploy(t *testing.T) {
 		{name: "a repetition changes nothing", do: s.repetition, optional: true},
 		{name: "a good change is checked and deployed", do: s.goodChange},
 		{name: "a breaking change is refused", do: s.breakingChange},
+		{name: "so is one that breaks only the short orders", do: s.breakingShortOrders},
 		{name: "a crash is rolled back", do: s.crash},
 		{name: "a killed deployment of a crash is rolled back by the next one", do: s.killed},
 		{name: "no rollback breaks the orders of the new code", do: s.noRollback},
@@ -54,6 +55,7 @@ func TestDeploy(t *testing.T) {
 		{name: "Helm rolls back, and renders the same from an export", do: s.withHelm, optional: true},
 		{name: "the data survives a removal", do: s.removal},
 		{name: "the data is deleted on request", do: s.deletion},
+		{name: "an export brings it back", do: s.restore},
 	})
 }
 
@@ -107,7 +109,7 @@ func (s *shopStory) goodChange(t *testing.T, c cluster) {
 	eventually.NoError(t, time.Minute, func() error { return screen.says("Building the image") })
 	second, secondErr := c.run(t, c.cli, s.args()...)
 	require.NoError(t, wait())
-	require.Regexp(t, `✅  Replaying \d+ unfinished workflows? of orders`, screen.text())
+	require.Regexp(t, `✅  Replaying \d+ workflows? of orders`, screen.text())
 	// The second command gives up or has waited, depending on how long the first one takes.
 	require.Contains(t, second, "Another command has locked the release")
 	require.Equal(t, secondErr == nil, strings.Contains(second, "up to date"), second)
@@ -129,6 +131,12 @@ func (s *shopStory) breakingChange(t *testing.T, c cluster) {
 		}
 		return nil
 	})
+}
+
+// breakingShortOrders fits the only order that waits. The others have mostly ended before a check can list them.
+func (s *shopStory) breakingShortOrders(t *testing.T, c cluster) {
+	defer s.edit(t, "checkout.py", approval, "    if order.total < APPROVAL_LIMIT:\n        yield ctx.create_timer(timedelta(seconds=1))\n"+approval)()
+	require.Regexp(t, `(?s)\d\d+ of \d+ would break.*start during the rollout`, c.daprFails(t, s.args("--yes")...))
 }
 
 const billingStart = `if __name__ == "__main__":`
@@ -228,6 +236,10 @@ func (s *shopStory) removal(t *testing.T, c cluster) {
 
 func (s *shopStory) deletion(t *testing.T, c cluster) {
 	s.order(t, "piano-2", 5000)
+	for _, app := range []string{"orders", "billing"} {
+		out := c.dapr(t, "state", "export", "-k", "-n", s.name, "-a", app, "--live", "-o", app+".state")
+		require.NotContains(t, out, "NetworkPolicy", "the servers admit the pod of the export")
+	}
 	c.dapr(t, "undeploy", "-f", "shop")
 	c.kubectl(t, "delete", "secret", "shop-passwords", "-n", s.name)
 	require.Contains(t, c.daprFails(t, s.args("--yes")...), "its password is gone")
@@ -240,4 +252,17 @@ func (s *shopStory) deletion(t *testing.T, c cluster) {
 	c.dapr(t, s.args("--upload-secrets")...)
 	require.NotContains(t, s.order(t, "hat-1", 30), "exists already")
 	s.awaitGet(t, "billing", "invoices/hat-1", `"total":30`)
+}
+
+// restore follows the guide.
+func (s *shopStory) restore(t *testing.T, c cluster) {
+	c.kubectl(t, "scale", "-n", s.name, "deployment", "--all", "--replicas=0")
+	c.kubectl(t, "wait", "-n", s.name, "--for=delete", "pod", "-l", "dapr.io/app-id", "--timeout=2m")
+	for _, app := range []string{"orders", "billing"} {
+		c.dapr(t, "state", "import", "-k", "-n", s.name, "-a", app, "--replace", "--yes", "-f", app+".state")
+	}
+	require.Contains(t, c.dapr(t, s.args()...), "Deployed shop")
+	s.invoke(t, "orders", "-m", "orders/piano-2/approve")
+	s.awaitGet(t, "billing", "invoices/piano-2", `"total":5000`)
+	s.awaitGet(t, "billing", "invoices/hat-1", `"total":20`)
 }

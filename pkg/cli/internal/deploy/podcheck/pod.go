@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/workflowcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/internal/network/relay"
 )
 
@@ -92,7 +93,7 @@ func splitEnv(env []string) (servers map[uint16]string, variables []corev1.EnvVa
 func podOf(whole *corev1.Pod, variables []corev1.EnvVar) *corev1.Pod {
 	whole = whole.DeepCopy()
 	app := Container(whole, projectchart.AppContainer)
-	sidecar := Container(whole, SidecarContainer)
+	sidecar := Container(whole, inject.ContainerName)
 	app.Env = slices.DeleteFunc(app.Env, func(own corev1.EnvVar) bool {
 		return slices.ContainsFunc(variables, func(v corev1.EnvVar) bool { return v.Name == own.Name })
 	})
@@ -125,9 +126,6 @@ func podOf(whole *corev1.Pod, variables []corev1.EnvVar) *corev1.Pod {
 	}
 	return pod
 }
-
-// SidecarContainer is the name that the injector gives to a sidecar.
-const SidecarContainer = "daprd"
 
 // Container returns a container or an init container of a pod, or nil.
 func Container(pod *corev1.Pod, name string) *corev1.Container {

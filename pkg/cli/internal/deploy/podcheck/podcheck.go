@@ -30,6 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -45,7 +46,7 @@ type Checker struct {
 
 // App is a running app. Close it after use.
 type App struct {
-	// Source has its unfinished instances.
+	// Source has the instances to check.
 	workflowcheck.Source
 	// pod is the name of one of its pods.
 	pod     string
@@ -59,8 +60,11 @@ func (a *App) Close() {
 	}
 }
 
-// Open lists the unfinished instances of an app.
-func (c Checker) Open(ctx context.Context, appID string) (_ *App, err error) {
+// maxCompleted limits the completed instances of a check, which are only a sample.
+const maxCompleted = 100
+
+// Open lists the unfinished instances of an app. If recent is positive, it adds completed ones that are at most that old.
+func (c Checker) Open(ctx context.Context, appID string, recent time.Duration) (_ *App, err error) {
 	finder, err := sidecars.NewFinder(c.Factory, c.Cluster)
 	if err != nil {
 		return nil, err
@@ -83,6 +87,9 @@ func (c Checker) Open(ctx context.Context, appID string) (_ *App, err error) {
 	if sidecarapi.ErrorCode(err) == attention.CodeNoWorkflows {
 		return app, nil // The app has no actor store.
 	}
+	if err == nil && recent > 0 {
+		err = app.addCompleted(ctx, engine, c.Now().Add(-recent))
+	}
 	if err != nil || len(app.Instances) == 0 {
 		return app, err
 	}
@@ -93,6 +100,16 @@ func (c Checker) Open(ctx context.Context, appID string) (_ *App, err error) {
 	app.closers = append(app.closers, appStores.Close)
 	app.Files = workflowcheck.FilesOfApp(ctx, appStores)
 	return app, nil
+}
+
+func (a *App) addCompleted(ctx context.Context, engine *workflows.App, since time.Time) error {
+	completed, err := workflowcheck.FromApp(ctx, engine, workflowapi.Query{Statuses: []string{"COMPLETED"}, CreatedAfter: since, Limit: maxCompleted})
+	for _, one := range completed.Instances {
+		if !slices.ContainsFunc(a.Instances, func(i workflowcheck.Instance) bool { return i.ID == one.ID }) { // It may have just ended.
+			a.Instances = append(a.Instances, one)
+		}
+	}
+	return err
 }
 
 // Code is a version of an app.
@@ -136,16 +153,16 @@ func (c Checker) Replay(ctx context.Context, app *App, code Code) (workflowcheck
 
 // withSidecar gives a pod that has no sidecar the one of a running pod, because the relay needs its image.
 func (c Checker) withSidecar(ctx context.Context, pod *corev1.Pod, app *App) (*corev1.Pod, error) {
-	if Container(pod, SidecarContainer) != nil {
+	if Container(pod, inject.ContainerName) != nil {
 		return pod, nil
 	}
 	running, err := c.Cluster.Clientset.CoreV1().Pods(c.Namespace).Get(ctx, app.pod, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("read the pod %s: %w", app.pod, err)
 	}
-	sidecar := Container(running, SidecarContainer)
+	sidecar := Container(running, inject.ContainerName)
 	if sidecar == nil {
-		return nil, fmt.Errorf("the pod %s has no container %s", app.pod, SidecarContainer)
+		return nil, fmt.Errorf("the pod %s has no container %s", app.pod, inject.ContainerName)
 	}
 	pod = pod.DeepCopy()
 	pod.Spec.InitContainers = append(pod.Spec.InitContainers, *sidecar)

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +21,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
+
+// rolloutTime is about how long the old pods of an app go on starting workflows after the check. The instances of the
+// same time before it stand for those: an order that takes 50 ms is rarely unfinished during the check, but some are
+// when the first new pod takes over.
+const rolloutTime = time.Minute
 
 // verdict is the result of replaying the unfinished workflows against a revision. Its findings have been shown.
 type verdict struct {
@@ -39,12 +45,13 @@ func (d *Deployment) checkUpgrade(ctx context.Context, l *lock, next *helm.Relea
 	if len(running) == 0 && l.wasDeployed {
 		return d.confirm("The project has run here before. Its unfinished workflows cannot be checked while no app runs, and those that the code does not fit will stall. Continue?")
 	}
-	v, err := d.check(ctx, running, next)
+	v, err := d.check(ctx, running, next, rolloutTime)
 	switch {
 	case err != nil:
 		return err
 	case len(v.broken) > 0:
-		return fmt.Errorf("%w, because the new code would break unfinished workflows of %s: fix the code, wait until they have ended, or deploy it anyway with --skip-check",
+		return fmt.Errorf("%w, because the new code would break workflows of %s that are unfinished or start during the rollout: "+
+			"fix the code, wait until they have ended and none has started for a minute, or deploy it anyway with --skip-check",
 			errDeclined, strings.Join(v.broken, ", "))
 	case len(v.unchecked) > 0:
 		return d.confirm("The unfinished workflows of %s could not be checked. Deploy anyway?", strings.Join(v.unchecked, ", "))
@@ -60,8 +67,9 @@ func (r *Release) runningApps(ctx context.Context) ([]appsv1.Deployment, error) 
 	return list.Items, nil
 }
 
-// check replays the workflows of each running app whose code a revision would change.
-func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, revision *helm.Release) (v verdict, err error) {
+// check replays the workflows of each running app whose code a revision would change: the unfinished ones, and those
+// that are at most recent old.
+func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, revision *helm.Release, recent time.Duration) (v verdict, err error) {
 	objects, err := d.objectsOf(revision)
 	if err != nil {
 		return v, err
@@ -76,7 +84,7 @@ func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, rev
 		if next != nil && hasSameCode(&running[i], next) {
 			continue
 		}
-		report, err := d.checkApp(ctx, appID, next, objects)
+		report, err := d.checkApp(ctx, appID, next, objects, recent)
 		switch {
 		case ctx.Err() != nil:
 			return v, context.Cause(ctx)
@@ -114,9 +122,9 @@ func hasSameCode(running *appsv1.Deployment, next *unstructured.Unstructured) bo
 // errFindings only makes the spinner show a failure.
 var errFindings = errors.New("the check has findings")
 
-// checkApp replays an app's unfinished workflows against a Deployment, which is nil for an app that is removed.
-func (d *Deployment) checkApp(ctx context.Context, appID string, next *unstructured.Unstructured, objects []*unstructured.Unstructured) (report workflowcheck.Report, err error) {
-	app, err := d.Checker.Open(ctx, appID)
+// checkApp replays an app's workflows against a Deployment, which is nil for an app that is removed.
+func (d *Deployment) checkApp(ctx context.Context, appID string, next *unstructured.Unstructured, objects []*unstructured.Unstructured, recent time.Duration) (report workflowcheck.Report, err error) {
+	app, err := d.Checker.Open(ctx, appID, recent)
 	if err != nil {
 		return report, err
 	}
@@ -134,7 +142,7 @@ func (d *Deployment) checkApp(ctx context.Context, appID string, next *unstructu
 	if code.SecretFiles, err = d.secretData(ctx, projectchart.FilesSecret(d.Name)); err != nil {
 		return report, err
 	}
-	done := d.UI.Spin(fmt.Sprintf("Replaying %s of %s in its next image", quantity.Count(len(app.Instances), "unfinished workflow"), appID))
+	done := d.UI.Spin(fmt.Sprintf("Replaying %s of %s in the image that would run them", quantity.Count(len(app.Instances), "workflow"), appID))
 	report, err = d.Checker.Replay(ctx, app, code)
 	if err == nil && report.Failed > 0 {
 		done(errFindings)

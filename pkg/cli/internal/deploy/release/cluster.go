@@ -103,7 +103,7 @@ func (d *Deployment) prepareNodes(ctx context.Context) error {
 			return err
 		}
 		for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
-			if c.Name == projectchart.AppContainer || c.Name == podcheck.SidecarContainer {
+			if c.Name == projectchart.AppContainer || c.Name == inject.ContainerName {
 				images = append(images, c.Image)
 			}
 		}
@@ -128,11 +128,12 @@ func (d *Deployment) admit(ctx context.Context, deployment *unstructured.Unstruc
 	defer cancel()
 	for {
 		admitted, err := d.Cluster.Clientset.CoreV1().Pods(d.Namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		if err == nil && (isUserIgnored || podcheck.Container(admitted, podcheck.SidecarContainer) != nil) {
+		if err == nil && (isUserIgnored || podcheck.Container(admitted, inject.ContainerName) != nil) {
 			return admitted, nil
 		}
 		// A new namespace lacks its service account for a moment, which is a refusal too.
-		isFinal := apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && d.hasServiceAccount(ctx)
+		isRefused := apierrors.IsForbidden(err) && d.hasServiceAccount(ctx)
+		isFinal := apierrors.IsInvalid(err) || isRefused
 		if !isFinal && backoff.Sleep(ctx, time.Second) {
 			continue
 		}

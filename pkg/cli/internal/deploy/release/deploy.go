@@ -9,6 +9,9 @@ import (
 	"maps"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/appimage"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/mapping"
@@ -160,6 +163,23 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 			return false, err
 		}
 	}
+	changed, err = d.prepare(ctx, l, current)
+	if err != nil {
+		return false, err
+	}
+	if !changed {
+		return false, d.finish(ctx, l, current.Revision, nil)
+	}
+	return true, d.apply(ctx, l, current)
+}
+
+// prepare stores the secrets, and checks the next revision. It reports whether the cluster needs that revision.
+func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release) (changed bool, err error) {
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, d.undoUpload(ctx))
+		}
+	}()
 	if err := d.writeSecrets(ctx); err != nil {
 		return false, err
 	}
@@ -173,16 +193,11 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 	if err := d.noteIfReady(ctx, l, current); err != nil {
 		return false, err
 	}
-	if changed, err = d.differs(ctx, current, next); err != nil {
+	changed, err = d.differs(ctx, current, next)
+	if err != nil || !changed {
 		return false, err
 	}
-	if !changed {
-		return false, d.finish(ctx, l, current.Revision, nil)
-	}
-	if err := d.checkUpgrade(ctx, l, next); err != nil {
-		return false, errors.Join(err, d.undoUpload(ctx))
-	}
-	return true, d.apply(ctx, l, current)
+	return true, d.checkUpgrade(ctx, l, next)
 }
 
 // confirmOtherServers asks before the apps lose sight of their data, as when the user has forgotten --values.
@@ -238,7 +253,8 @@ func (d *Deployment) request() helm.Request {
 	return helm.Request{Name: d.Name, Chart: d.chart, Values: d.Values, Timeout: d.Timeout}
 }
 
-// differs reports whether the cluster needs the next revision. An upgrade also restores the objects that were deleted.
+// differs reports whether the cluster needs the next revision. An upgrade also restores the objects that were deleted,
+// and the apps that were scaled to zero, as for an import.
 func (d *Deployment) differs(ctx context.Context, current, next *helm.Release) (bool, error) {
 	if current == nil || current.Status != helm.Deployed || current.Manifest != next.Manifest {
 		return true, nil
@@ -248,7 +264,30 @@ func (d *Deployment) differs(ctx context.Context, current, next *helm.Release) (
 		return false, err
 	}
 	missing, err := d.Cluster.Missing(ctx, objects)
-	return len(missing) > 0, err
+	if err != nil || len(missing) > 0 {
+		return len(missing) > 0, err
+	}
+	return d.hasStoppedApp(ctx, objects)
+}
+
+// hasStoppedApp reports whether an app has no replica, although its Deployment among the objects asks for some.
+func (d *Deployment) hasStoppedApp(ctx context.Context, objects []*unstructured.Unstructured) (bool, error) {
+	running, err := d.runningApps(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, object := range deploymentsIn(objects) {
+		var wanted appsv1.Deployment
+		if err := projectchart.Convert(object.Object, &wanted); err != nil {
+			return false, err
+		}
+		isStopped := func(app appsv1.Deployment) bool { return app.Name == wanted.Name && *app.Spec.Replicas == 0 }
+		replicas := wanted.Spec.Replicas // An app with an autoscaler has none.
+		if replicas != nil && *replicas > 0 && slices.ContainsFunc(running, isStopped) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // apply creates the next revision, and waits for it.
@@ -263,11 +302,11 @@ func (d *Deployment) apply(ctx context.Context, l *lock, current *helm.Release) 
 		return err
 	})
 	if errors.Is(err, helm.ErrBusy) {
-		return errors.New("another program, such as helm, is changing the release: try again when it has ended")
+		return errors.Join(errors.New("another program, such as helm, is changing the release: try again when it has ended"), d.undoUpload(ctx))
 	}
 	if err != nil {
 		if made, _ := d.open(ctx); made == nil || made.Revision != revision {
-			return fmt.Errorf("%w: %w", errDeclined, err)
+			return errors.Join(fmt.Errorf("%w: %w", errDeclined, err), d.undoUpload(ctx))
 		}
 	}
 	return d.finish(ctx, l, revision, err)

@@ -42,7 +42,7 @@ type Release struct {
 	helm helm.Runner
 }
 
-// errDeclined means that the user has answered no.
+// errDeclined means that the user, a check or Helm has refused the change.
 var errDeclined = errors.New("the release was not changed")
 
 // open returns the newest revision, or nil.

@@ -85,8 +85,12 @@ func (r *Release) DeleteData(ctx context.Context) (deleted bool, err error) {
 	leases := r.Cluster.Clientset.CoordinationV1().Leases(r.Namespace)
 	_, err = leases.Get(ctx, r.leaseName(), metav1.GetOptions{})
 	hasLease := !apierrors.IsNotFound(err)
-	if claims, err := r.claims(ctx); err != nil || len(claims) == 0 && !hasLease {
+	claims, err := r.claims(ctx)
+	if err != nil {
 		return false, err
+	}
+	if len(claims) == 0 && !hasLease {
+		return false, nil
 	}
 	err = r.withLock(ctx, func(ctx context.Context, _ *lock) error { return r.deleteData(ctx) })
 	if err != nil {

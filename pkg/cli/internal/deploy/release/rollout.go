@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -89,7 +90,7 @@ func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", stays, err)
 	}
-	v, err := d.check(ctx, running, history[i])
+	v, err := d.check(ctx, running, history[i], 0)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", stays, err)
@@ -172,7 +173,7 @@ func (d *Deployment) findFailure(ctx context.Context) error {
 
 func sidecarMayRecover(pod *corev1.Pod, problem kubernetes.Problem) bool {
 	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-	return problem.Container == podcheck.SidecarContainer && slices.ContainsFunc(statuses, func(s corev1.ContainerStatus) bool {
+	return problem.Container == inject.ContainerName && slices.ContainsFunc(statuses, func(s corev1.ContainerStatus) bool {
 		return s.Name == problem.Container && s.RestartCount < sidecarRestarts
 	})
 }

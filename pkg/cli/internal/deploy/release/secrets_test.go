@@ -47,3 +47,25 @@ func TestAnUploadCanBeUndone(t *testing.T) {
 	require.NoError(t, d.undoUpload(t.Context()))
 	require.Equal(t, map[string][]byte{"KEY": []byte("old")}, stored())
 }
+
+func TestAFailedPreparationUndoesTheUpload(t *testing.T) {
+	d := withSecret("shop-env-orders", "7")
+	d.Project = &mapping.Project{SecretEnv: map[string]map[string]string{"orders": {"KEY": "new"}}}
+	d.UploadSecrets = true
+	d.UI = noSpinner{}
+	d.Values.Put("no map", "apps")
+	var err error
+	d.chart, err = projectchart.Load()
+	require.NoError(t, err)
+
+	_, err = d.prepare(t.Context(), nil, nil)
+	require.ErrorContains(t, err, "apps")
+	require.Len(t, d.replacedSecrets, 1, "the upload has happened")
+	data, err := d.secretData(t.Context(), "shop-env-orders")
+	require.NoError(t, err)
+	require.Equal(t, "old", string(data["KEY"]))
+}
+
+type noSpinner struct{ UI }
+
+func (noSpinner) Spin(string) func(error) { return func(error) {} }
