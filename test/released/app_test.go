@@ -50,7 +50,7 @@ type durableApp struct {
 	mu sync.Mutex
 	// got has what the app was called for and the data, with a space between them.
 	got []string
-	// mended lets the app process events in the version before.
+	// mended lets the app process events and charges in the version before.
 	mended bool
 }
 
@@ -83,6 +83,8 @@ func (m *machine) runWithoutWorker(id, version string, flags ...string) *durable
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 	})
+	mux.HandleFunc("POST /report", func(_ http.ResponseWriter, r *http.Request) { a.note("tick", r.Header.Get("scheduledTimeUTC")) })
+	mux.HandleFunc("OPTIONS /report", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/orders", func(w http.ResponseWriter, r *http.Request) {
 		a.note("event", dataOf(r))
 		a.mu.Lock()
@@ -117,6 +119,7 @@ func (a *durableApp) orders() *task.TaskRegistry {
 		}
 		return a.version, nil
 	}))
+	require.NoError(a.t, registry.AddActivityN("debit", a.debit))
 	for _, name := range []string{"invoice", "deliver"} {
 		require.NoError(a.t, registry.AddActivityN(name, func(task.ActivityContext) (any, error) {
 			if a.version == before {

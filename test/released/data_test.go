@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	kitpem "github.com/dapr/kit/crypto/pem"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -124,8 +123,7 @@ func (m *machine) checkAuthority(anchors string) {
 		var a localservice.Authority
 		require.NoError(m.t, m.service().Call(m.t.Context(), http.MethodPut, "/authority", &a))
 		assert.Contains(m.t, a.Anchors, anchors)
-		newest, err := kitpem.DecodePEMCertificates([]byte(a.Anchors))
-		require.NoError(m.t, err)
+		newest := m.certificates(a.Anchors)
 		assert.True(m.t, newest[0].NotAfter.After(time.Now().AddDate(4, 0, 0)), "the first root expires at %s", newest[0].NotAfter)
 	}
 }
@@ -135,5 +133,5 @@ func (m *machine) mtlsFlags(anchors string) []string {
 	if !m.isValid(anchors) {
 		return nil
 	}
-	return []string{"--config", "mtls.yaml"}
+	return []string{"--config", mtlsConfig}
 }

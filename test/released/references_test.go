@@ -61,7 +61,7 @@ func flagVariables(m *machine) (all []string) {
 			anchor = strings.ReplaceAll(strings.ToLower(strings.TrimSpace(group)), " ", "-")
 		case isFlag && section == "Shared flags":
 			shared[flagInGroup{namesIn(line, 1)[0], anchor}] = variablesIn(line)
-		case isFlag:
+		case isFlag && section != "Common forms":
 			add(section, namesIn(line, 1)[0], variablesIn(line))
 			shared[flagInGroup{namesIn(line, 1)[0], strings.ReplaceAll(section, " ", "-")}] = variablesIn(line)
 		case strings.HasPrefix(line, "Shared flags: "):
@@ -98,6 +98,9 @@ func componentSettings(m *machine) (all []string) {
 		}
 	})
 	for section := range names {
+		if !strings.Contains(section, ".") { // It is no type.
+			continue
+		}
 		sources := []string{section}
 		if *record == "" { // a setting may move from a type to one of its groups
 			sources = append(sources, groups[section]...)

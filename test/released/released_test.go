@@ -52,6 +52,8 @@ const (
 	sixthRelease = "9aea5319"
 	// seventhRelease has no attempts of activities, backlogs, IDs of tables, live exports, or scheduler on PostgreSQL.
 	seventhRelease = "74165404"
+	// eighthRelease has no retries of failed instances, revoked roots, or jobs of cron bindings.
+	eighthRelease = "cb4fee02"
 )
 
 // afterSecondRelease reports whether the programs under test are newer than secondRelease.
@@ -71,6 +73,9 @@ func afterSixthRelease() bool { return afterFifthRelease() && *record != sixthRe
 
 // afterSeventhRelease reports whether the programs under test are newer than seventhRelease.
 func afterSeventhRelease() bool { return afterSixthRelease() && *record != seventhRelease }
+
+// afterEighthRelease reports whether the programs under test are newer than eighthRelease.
+func afterEighthRelease() bool { return afterSeventhRelease() && *record != eighthRelease }
 
 var programDir = sync.OnceValues(func() (string, error) {
 	if *given != "" {

@@ -56,6 +56,12 @@ func (m *machine) writeResources() {
 		"outboxPubsub, value: pubsub", "outboxPublishPubsub, value: redisbus", "outboxPublishTopic, value: booked")
 }
 
+const mtlsConfig = "mtls.yaml"
+
+func (m *machine) writeMTLSConfig() {
+	m.write(mtlsConfig, "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: mtls}\nspec:\n  mtls: {enabled: true}\n")
+}
+
 // noted is what the released programs have responded about their data.
 type noted struct {
 	// State has the response for each store and key, with a slash between them.
@@ -110,8 +116,8 @@ func writeData(t *testing.T) {
 
 	// After a second start, the embedded Redis has a snapshot and a journal.
 	m.stopService()
-	m.write("mtls.yaml", "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: mtls}\nspec:\n  mtls: {enabled: true}\n")
-	till = m.run("till", "--config", "mtls.yaml")
+	m.writeMTLSConfig()
+	till = m.run("till", "--config", mtlsConfig)
 	till.publish(topics, "5", "6")
 	till.stop()
 	m.output("dapr", "run", "--app-id", "greeter", "--log-level", "fatal", "--", "echo", "hello")
