@@ -72,8 +72,11 @@ const maxJobsOfInstance = 4
 // checkChange runs after each commit. A history only grows until its execution is replaced or retried, so a second writer shows here.
 func checkChange(h *history, before, in *instance) {
 	same := func(a, b *protos.HistoryEvent) bool { return a == b || proto.Equal(a, b) }
-	switch old := before.history; {
-	case !in.exists():
+	old := before.history
+	// The purge of an unreadable instance takes several transactions, of which the first empties it.
+	isEmptied := len(old) > 0 && len(in.history) == 0 && before.execution() == in.execution()
+	switch {
+	case !in.exists() || isEmptied:
 		if before.starts > 0 && before.end == nil && !isReused(in.id) {
 			h.violate(purgedEarly, "%s has not ended", in)
 		}
