@@ -35,7 +35,7 @@ export default async (tools) => {
   await check("logs-search");
   const trace = await match.getByRole("link", { name: "Trace", exact: true }).getAttribute("href");
   await follow(match.locator(".when"));
-  await page.locator(".log .moment ~ p", { hasText: "the disk is full" }).waitFor();
+  await page.locator(".log .moment ~ p", { hasText: "ERROR the disk is full" }).waitFor();
   if (process.env.SHOTS) await check("logs-moment");
   await open(trace);
   await page.locator(".lane.failed", { hasText: "Receive from uploads" }).waitFor();
