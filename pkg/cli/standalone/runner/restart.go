@@ -67,7 +67,8 @@ func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan 
 	}
 	if cause == "" {
 		code := process.ExitCode(r.app.State)
-		byPolicy := r.Restart == RestartAlways || r.Restart == RestartOnFailure && code != 0
+		byFailure := r.Restart == RestartOnFailure && code != 0
+		byPolicy := r.Restart == RestartAlways || byFailure
 		if !byPolicy && len(r.Watch) == 0 {
 			return false
 		}

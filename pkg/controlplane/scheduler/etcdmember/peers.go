@@ -50,7 +50,8 @@ func ParsePeers(text string) ([]Peer, error) {
 		name, address, _ := strings.Cut(entry, "=")
 		peer := Peer{Name: name, URL: address}
 		_, port, err := peer.hostPort()
-		if err != nil || port == 0 && len(entries) > 1 {
+		lacksPort := port == 0 && len(entries) > 1
+		if err != nil || lacksPort {
 			return nil, fmt.Errorf("%q is not of the form NAME=http://HOST:PORT or NAME=https://HOST:PORT", entry)
 		}
 		if err := ValidateName(name); err != nil {

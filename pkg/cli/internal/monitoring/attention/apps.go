@@ -169,8 +169,8 @@ func isDown(s traffic.Sidecar) bool {
 }
 
 func isUnready(s traffic.Sidecar) bool {
-	appIsDown := s.Report != nil && s.Report.AppIsDown || hasOutage(s)
-	return s.Unready != "" || appIsDown || hasNotListened(s) || s.History.IsStarting(time.Now())
+	appIsDown := s.Report != nil && s.Report.AppIsDown
+	return s.Unready != "" || appIsDown || hasOutage(s) || hasNotListened(s) || s.History.IsStarting(time.Now())
 }
 
 // isUnread reports whether a running sidecar of the app has not told its subscriptions and symptoms.
