@@ -239,6 +239,24 @@ func TestBrowser(t *testing.T) {
 	assert.Empty(t, missing, "missing files")
 }
 
+func TestDiagramsAreDrawn(t *testing.T) {
+	server := httptest.NewServer(http.FileServer(http.Dir(built)))
+	defer server.Close()
+	total := 0
+	for name, text := range pages(t) {
+		count := strings.Count(text, `<div class="mermaid">`)
+		if count == 0 {
+			continue
+		}
+		total += count
+		dom, console := browser(t, server.URL+"/"+name, "1400,900")
+		assert.Empty(t, console, name)
+		assert.Equal(t, count, strings.Count(dom, `<svg id="mermaid-`), "number of diagrams in %s", name)
+		assert.NotContains(t, dom, `aria-roledescription="error"`, "%s has a diagram with a syntax error", name)
+	}
+	require.Positive(t, total)
+}
+
 // resultOf serves a page beside those of the website and opens it. It returns the text of the element <pre> with the ID.
 func resultOf(t *testing.T, page, id string) string {
 	t.Helper()
