@@ -38,23 +38,24 @@ const daprdEnvironment = `
 | ` + "`NAMESPACE`" + ` | namespace of the app |
 | ` + "`POD_NAME`" + ` | value of ` + "`{podName}`" + ` in the metadata of a component |
 | ` + "`DAPR_ENV_KEYS`" + ` | names of the variables that ` + "`envRef`" + ` may use, separated by spaces; set by the injector |
-| ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses calls from sidecars of other users and machines, and from [websites](../guide/security.md#websites). ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
-| ` + "`DAPR_APP_RESTART_CHECK`" + ` | how the sidecar [notices a restart of its app](../guide/sidecar.md#restarts-of-the-app): ` + "`calls`, `port`" + ` or ` + "`periodic`" + ` |
+| ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses calls from sidecars of other users and machines, and from [websites](security.md#websites). ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
+| ` + "`DAPR_APP_RESTART_CHECK`" + ` | how the sidecar [notices a restart of its app](sidecar.md#restarts-of-the-app): ` + "`calls`, `port`" + ` or ` + "`periodic`" + ` |
 | ` + "`DAPR_APP_OWNER_PID`" + ` | the process that starts and ends the app, which therefore has no actors from an earlier run; set by ` + "`dapr run`" + ` |
+| ` + "`DAPR_POD_MEMORY_LIMIT`" + ` | a pod-level memory limit in bytes, of which the sidecar [takes a share](limits.md#memory-limit); set by the injector |
 | ` + "`DAPR_RUN_NOTICES`" + ` | if true, the output also has the mistakes that a terminal shows; set by ` + "`dapr run`" + `, which keeps them out of the logs |
-| ` + "`DAPR_APP_PORT_TAKEN_FILE`" + ` | a file that exists while [another program has the app's port](../guide/self-hosted.md#another-program-on-the-apps-port), which then counts as closed; set by ` + "`dapr run`" + ` |
-| ` + "`DAPR_LOCAL_SERVICE`, `DAPR_LOCAL_STARTER`" + ` | the directory of the [built-in placement and scheduler](../guide/self-hosted.md#placement-and-the-scheduler), and where to ask for their start. ` + "`dapr run`" + ` sets both |
+| ` + "`DAPR_APP_PORT_TAKEN_FILE`" + ` | a file that exists while [another program has the app's port](self-hosted.md#another-program-on-the-apps-port), which then counts as closed; set by ` + "`dapr run`" + ` |
+| ` + "`DAPR_LOCAL_SERVICE`, `DAPR_LOCAL_STARTER`" + ` | the directory of the [built-in placement and scheduler](self-hosted.md#placement-and-the-scheduler), and where to ask for their start. ` + "`dapr run`" + ` sets both |
 | ` + "`DAPR_LOCAL_PROVIDER`" + ` | where to ask for the local services that [reloaded files](../guide/self-hosted.md#choose-components-and-settings) need; set by ` + "`dapr run`" + ` |
 | ` + "`DAPR_JOIN`" + ` | ` + "`true`" + ` accepts [sessions](../guide/join.md), and ` + "`holder`" + ` makes the first session the app; set by the injector |
 | ` + "`DAPR_JOIN_IDLE`" + ` | how long a holder runs without a session; 5m by default |
 | ` + "`DAPR_PRE_STOP_SOCKET`" + ` | the unix domain socket through which ` + "`--pre-stop`" + ` makes the sidecar [drain](../guide/production.md#rolling-updates); set by the injector |
-| ` + "`DAPR_ACCEPT_ACTOR_STORE`" + ` | the ID of a [new actor store](../guide/actors.md#changing-the-actor-store) that needs no data from the former one, or ` + "`any`" + ` |
-| ` + "`DAPR_ACCEPT_SCHEDULER`" + ` | the ID of a [new scheduler](../guide/actors.md#a-lost-scheduler) that needs no reminders and jobs from the former one, or ` + "`any`" + ` |
+| ` + "`DAPR_ACCEPT_ACTOR_STORE`" + ` | the ID of a [new actor store](actors.md#changing-the-actor-store) that needs no data from the former one, or ` + "`any`" + ` |
+| ` + "`DAPR_ACCEPT_SCHEDULER`" + ` | the ID of a [new scheduler](actors.md#a-lost-scheduler) that needs no reminders and jobs from the former one, or ` + "`any`" + ` |
 | ` + "`DAPR_SECRET_REFRESH_INTERVAL`" + ` | default of ` + "`--secret-refresh-interval`" + ` |
 | ` + "`DAPR_SCHEDULER_HOST_ADDRESS_DNS_A`" + ` | default of ` + "`--scheduler-host-address`" + ` |
 | ` + "`DAPR_WORKFLOW_HEALTH_PING_INTERVAL`" + ` | time between the pings that keep a workflow worker's stream open through proxies; 15s by default |
 | ` + "`DAPR_HTTP_DISABLE_H2C`" + ` | ` + "`true`" + ` turns off HTTP/2 without TLS |
-| ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](../guide/security.md#direct-connections), as the flag with the same name does |
+| ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](security.md#direct-connections), as the flag with the same name does |
 | ` + "`DAPR_CONTROLPLANE_TRUST_DOMAIN`, `DAPR_CONTROLPLANE_NAMESPACE`" + ` | defaults of the flags with the same names |
 
 ## Exit codes

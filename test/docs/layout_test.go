@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	indexPage    = "docs/README.md"
-	releasesPage = "docs/reference/releases.md"
+	indexPage         = "docs/README.md"
+	releasesPage      = "docs/reference/releases.md"
+	olderReleasesPage = "docs/reference/older-releases.md"
 )
 
 // isForwarding reports whether a page, given by its path from the root, only links to the guide. Released programs
@@ -103,7 +104,7 @@ func TestPathIsShortAndLinked(t *testing.T) {
 	assert.LessOrEqual(t, words, maxWords, "number of words on the path: move details to other pages")
 }
 
-func TestOnlyOnePageNamesCommitsOfReleases(t *testing.T) {
+func TestOnlyReleasePagesNameCommitsOfReleases(t *testing.T) {
 	// The data of each release is in a directory with the name of its commit.
 	recorded, err := filepath.Glob(filepath.Join(root, "test", "released", "testdata", strings.Repeat("[0-9a-f]", 7)+"*"))
 	require.NoError(t, err)
@@ -116,7 +117,7 @@ func TestOnlyOnePageNamesCommitsOfReleases(t *testing.T) {
 	}
 	anyHash := regexp.MustCompile(strings.Join(hashes, "|"))
 	for _, file := range markdownFiles(t) {
-		if file == releasesPage {
+		if file == releasesPage || file == olderReleasesPage {
 			continue
 		}
 		for i, line := range strings.Split(textOf(t, file), "\n") {

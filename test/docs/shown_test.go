@@ -33,8 +33,8 @@ import (
 // ways.
 var notRun = map[string]map[string]string{
 	"README.md": {
-		"make demo                        # runs sample apps; uses sudo only if Node, npm or Python is missing": "the demo, test/install and test/starter have their own tests",
-		"dapr init                            # installs the runtime into ~/.dapr":                              "the cluster tests run these commands",
+		"make demo   # builds dapr, and runs sample apps; uses sudo only if Node, npm or Python is missing": "the demo has its own test, and make would run this very test",
+		"make install PREFIX=~/.local     # puts dapr into ~/.local/bin, which must be in your PATH":        "test/install, test/starter and the cluster tests run these commands",
 	},
 	"CONTRIBUTING.md": {
 		"make            # lists all targets": "make would run this very test",
@@ -90,6 +90,7 @@ func TestAllBlocksAreRunOrHaveReason(t *testing.T) {
 			case b.isRun():
 				assert.NotContains(t, reasons, b.lines[0], "%s: the block is run; remove it from notRun", b.place)
 			case b.attributes["skip"] != "", b.attributes["from"] != "":
+			case b.language == "mermaid": // test/site draws it
 			case reasons[key] != "":
 				used[key] = true
 			default:

@@ -267,7 +267,7 @@ func wipeScheduler(o *outage) {
 	})
 }
 
-// restoreScheduler returns the scheduler to a snapshot, as docs/guide/control-plane.md says under "Detection of lost data": it recognizes
+// restoreScheduler returns the scheduler to a snapshot, as docs/reference/control-plane.md says under "Detection of lost data": it recognizes
 // an old one by itself, and a young one needs an import.
 func restoreScheduler(o *outage) {
 	w := o.world

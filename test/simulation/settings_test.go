@@ -174,7 +174,7 @@ func drawSettings(d *dice) settings {
 	case 1:
 		s.namespaceQuota = pick[int64](d, 4<<10, 8<<10)
 	case 2:
-		s.totalQuota = 128 << 10 // the least that docs/guide/control-plane.md allows
+		s.totalQuota = 128 << 10 // the least that docs/reference/control-plane.md allows
 		s.namespaceQuota = pick[int64](d, 0, 8<<10)
 	}
 	if s.namespaceQuota > 0 && d.chance(30) { // they wait in the scheduler while the broker is down

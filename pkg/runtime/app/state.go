@@ -47,7 +47,7 @@ type Rules struct {
 	Workflows Rule
 }
 
-// rules is also a table in docs/guide/sidecar.md.
+// rules is also a table in docs/reference/sidecar.md.
 var rules = map[State]Rules{
 	Starting:  {Invocations: Take, Actors: Refuse, Events: Refuse, Workflows: LastResort},
 	Up:        {Invocations: Take, Actors: Take, Events: Take, Workflows: Take},

@@ -86,7 +86,7 @@ and the exit code is 0.
 With --run-file, run all apps of a run file, each with its sidecar. They start in the
 order of the file and are stopped in reverse order. If one cannot start, the others are
 stopped. If one ends later, the others continue. The exit code is 1 if one has failed.
-The page "Self-hosted" in the documentation lists all fields of the file.
+The page "Self-hosted reference" in the documentation lists all fields of the file.
 
 With --run-file and the IDs of apps, run only these, for example one that has ended while
 the others keep running. The apps that they depend on are neither started nor awaited.

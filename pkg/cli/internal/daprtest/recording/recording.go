@@ -1,6 +1,6 @@
 // Package recording keeps the answers of models, MCP servers and HTTPEndpoints for "dapr test --record", and finds them
 // for --replay. Each distinct request has a file, so that runs of single tests, and branches, add to a directory without
-// conflicts. docs/guide/mocks.md describes the files.
+// conflicts. docs/reference/mocks.md describes the files.
 package recording
 
 import (

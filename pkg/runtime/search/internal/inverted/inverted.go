@@ -1,7 +1,7 @@
 // Package inverted is the inverted index of the SQL search drivers. It keeps its data in numbered pages, which are rows
 // of the driver's database, so a write is atomic with the documents that it indexes. It ranks by BM25.
 //
-// PostgreSQL has no BM25, and FTS5 reads every position of every word in a query. docs/reference/performance.md has the
+// PostgreSQL has no BM25, and FTS5 reads every position of every word in a query. docs/contributing/measurements.md has the
 // comparison.
 //
 // As in Lucene, each write adds an immutable segment, a deletion marks a document in its segment, and merges keep the
