@@ -285,11 +285,11 @@ func (w *world) checkJobCounts() {
 }
 
 // isLeftover reports whether an event should be gone from the inbox of an instance that has ended. A failed one keeps what
-// a retry needs: late successes and raised events, or a termination, and a suspension that marks them as idle.
+// a retry needs: late successes, failures of activities and raised events, or a termination, and a suspension that marks them as idle.
 func (in *instance) isLeftover(e *protos.HistoryEvent) bool {
 	isMark := func(e *protos.HistoryEvent) bool { return e.GetExecutionSuspended() != nil }
-	isSuccess := e.GetTaskCompleted() != nil || e.GetChildWorkflowInstanceCompleted() != nil
-	isForRetry := isSuccess || isMark(e) || e.GetEventRaised() != nil || e.GetExecutionTerminated() != nil
+	isResult := e.GetTaskCompleted() != nil || e.GetTaskFailed() != nil || e.GetChildWorkflowInstanceCompleted() != nil
+	isForRetry := isResult || isMark(e) || e.GetEventRaised() != nil || e.GetExecutionTerminated() != nil
 	return in.status() != "FAILED" || !isForRetry || !slices.ContainsFunc(in.inbox, isMark)
 }
 
