@@ -159,3 +159,22 @@ func TestDependabotWatchesEveryProject(t *testing.T) {
 		assert.Equal(t, read(t, root+goModule+"/"+copied), read(t, "_templates/go/"+template), "copy %s/%s to _templates/go/%s", goModule, copied, template)
 	}
 }
+
+// Otherwise "dapr doctor" warns of the paths in the metrics after a few hundred orders.
+func TestMetricsGroupEachRouteWithAnID(t *testing.T) {
+	var config struct {
+		Spec struct {
+			Metrics struct {
+				HTTP struct{ PathMatching []string }
+			}
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(read(t, "_templates/common/config.yaml")), &config))
+	var routes []string
+	code := read(t, "_templates/go/orders/main.go") + read(t, "_templates/go/billing/main.go")
+	for _, match := range regexp.MustCompile(`"[A-Z]+ (/\S*\{\S*)":`).FindAllStringSubmatch(code, -1) {
+		routes = append(routes, match[1])
+	}
+	require.NotEmpty(t, routes)
+	assert.ElementsMatch(t, routes, config.Spec.Metrics.HTTP.PathMatching)
+}

@@ -75,7 +75,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
-        deploy.dapr.io/resources-checksum: 3a5dab46483b
+        deploy.dapr.io/resources-checksum: 537b86d106a6
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -153,7 +153,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
-        deploy.dapr.io/resources-checksum: 3a5dab46483b
+        deploy.dapr.io/resources-checksum: 537b86d106a6
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -359,6 +359,13 @@ kind: Configuration
 metadata:
   name: shop
 spec:
+  metrics:
+    http:
+      pathMatching:
+      - /orders/{id}
+      - /orders/{id}/approve
+      - /charges/{id}
+      - /invoices/{id}
   tracing:
     samplingRate: "1"
   workflow:
