@@ -144,14 +144,14 @@ const billingStart = `if __name__ == "__main__":`
 func (s *shopStory) crash(t *testing.T, c cluster) {
 	defer s.edit(t, "billing.py", billingStart, "raise KeyError('no tax rate')\n"+billingStart)()
 	out := c.daprFails(t, s.args()...)
-	require.Contains(t, out, "| KeyError: 'no tax rate'")
+	require.Regexp(t, `(?s)❌  Waiting for the pods of shop\n.*\| KeyError: 'no tax rate'`, out)
 	require.Contains(t, out, "was rolled back")
 	require.Regexp(t, `\n3\s.*failed.*\n4\s.*deployed.*Rollback to 2`, s.helm(t, "history", "shop"))
 }
 
 func (s *shopStory) killed(t *testing.T, c cluster) {
 	defer s.edit(t, "billing.py", billingStart, "raise KeyError('no currency')\n"+billingStart)()
-	c.killAt(t, "Waiting for billing", s.args()...)
+	c.killAt(t, "Waiting for the pods of shop", s.args()...)
 	out := c.daprFails(t, s.args()...)
 	require.Contains(t, out, "no currency")
 	require.Contains(t, out, "Rolling back to revision 4")
@@ -163,7 +163,7 @@ func (s *shopStory) noRollback(t *testing.T, c cluster) {
 	undo := s.edit(t, "billing.py", billingStart,
 		"import time\nwhile not dapr.get_state(STORE, 'crash').data:\n    time.sleep(0.5)\nraise KeyError('no paper')\n"+billingStart)
 	screen, wait := s.inBackground(t, s.args()...)
-	eventually.NoError(t, 4*time.Minute, func() error { return screen.says("Waiting for billing") })
+	eventually.NoError(t, 4*time.Minute, func() error { return screen.says("Waiting for the pods of shop") })
 	c.kubectl(t, "rollout", "status", "-n", s.name, "deployment/orders", "--timeout=180s")
 	eventually.NoError(t, time.Minute, func() error {
 		if pods := c.kubectl(t, "get", "pods", "-n", s.name, "-l", "app.kubernetes.io/name=orders", "-o", "name"); strings.Contains(pods, "\n") {

@@ -113,8 +113,13 @@ func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 	return l.noteReady(ctx, history[len(history)-1].Revision+1)
 }
 
-// await waits until the release's own pods are ready. It returns as soon as one of the newest has failed.
+// await waits until the release's own pods are ready. That is one step, because all start at once and any can fail first.
 func (d *Deployment) await(ctx context.Context) error {
+	return d.step("Waiting for the pods of "+d.Name, func() error { return d.waitForPods(ctx) })
+}
+
+// waitForPods returns as soon as one of the newest pods has failed.
+func (d *Deployment) waitForPods(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -130,9 +135,9 @@ func (d *Deployment) await(ctx context.Context) error {
 	defer cancel()
 	waited := false
 	err := d.Cluster.WaitReady(limited, d.Namespace, projectchart.Selector(d.Name), kubernetes.Progress{
-		Begin: func(w kubernetes.Workload) func(error) {
+		Begin: func(kubernetes.Workload) func(error) {
 			waited = true
-			return d.UI.Spin("Waiting for " + w.Name)
+			return func(error) {}
 		},
 		Problem: func(p kubernetes.Problem) {
 			if !podcheck.IsLasting(p) {
