@@ -47,10 +47,11 @@ one Helm release. The release and its namespace have the project's name. The SQL
 and the local broker become a PostgreSQL and a Redis with volumes. If the cluster has no
 control plane, the command offers to install it.
 
-Before an upgrade, it replays the unfinished workflows in a pod with the new image, and
-refuses code that would break them. If a new pod crashes, it shows its last lines and rolls
-back, unless the old code would break the workflows that have started meanwhile. After an
-interruption, run it again. "dapr undeploy" removes the release.
+Before an upgrade, it replays the unfinished workflows, and those of the last minute, in a
+pod with the new image. It refuses code that would break them. If a new pod crashes, it
+shows its last lines and rolls back, unless the old code would break the workflows that
+have started meanwhile. After an interruption, run it again. "dapr undeploy" removes the
+release.
 
 As with Helm, give --values and --set each time. With --export, the command only writes
 files, and needs neither a cluster nor a container engine.`,
