@@ -96,6 +96,8 @@ func (s *shopStory) repetition(t *testing.T, c cluster) {
 	require.Regexp(t, `change Deployment billing\n(.*\n)+\+  replicas: 2\n`, c.dapr(t, s.args("--dry-run", "--set", "apps.billing.replicas=2")...))
 	require.Regexp(t, "add --yes.*PostgreSQL changes from the bundled server to mine", c.daprFails(t, s.args("--set", "postgres.connectionSecret=mine")...))
 
+	require.Regexp(t, "add --yes.*was given apps.orders.service, and this one is not", c.daprFails(t, "deploy", "-f", s.name))
+
 	// An object that somebody else has created is never taken over.
 	c.kubectl(t, "create", "service", "clusterip", "billing", "--tcp=1", "-n", s.name)
 	require.Contains(t, c.daprFails(t, s.args("--set", "apps.billing.service=ClusterIP")...), `Service "billing"`)

@@ -114,7 +114,7 @@ func (opts *options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	values, err := opts.values(project)
+	values, overrides, err := opts.values(project)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (opts *options) run(ctx context.Context) error {
 	}
 	opts.builder.Env = opts.Env
 	d := &release.Deployment{
-		Release: r, Project: project, Values: values, Builder: &opts.builder, Out: opts.IOStreams.Out,
+		Release: r, Project: project, Values: values, Overrides: overrides, Builder: &opts.builder, Out: opts.IOStreams.Out,
 		Checker:       podcheck.Checker{Factory: opts.Factory, Cluster: r.Cluster, Namespace: r.Namespace, Timeout: r.Timeout},
 		UploadSecrets: opts.uploadSecrets, StoreLogins: opts.storeLogins, SkipCheck: opts.skipCheck,
 		PushRuntime: func(ctx context.Context, registry string) error {
@@ -202,28 +202,28 @@ func (opts *options) defaultResources(ctx context.Context) (string, error) {
 	return l.Components(), nil
 }
 
-// values returns those of the project, overridden by --values and then by --set.
-func (opts *options) values(project *mapping.Project) (helm.Values, error) {
-	values, err := project.Values.Tree()
-	if err != nil {
-		return nil, err
+// values returns those of the project, overridden by --values and then by --set. overrides has only the latter two.
+func (opts *options) values(project *mapping.Project) (values, overrides helm.Values, err error) {
+	if values, err = project.Values.Tree(); err != nil {
+		return nil, nil, err
 	}
-	fromFiles, err := chartflags.ReadFiles(opts.files)
-	if err != nil {
-		return nil, err
+	if overrides, err = chartflags.ReadFiles(opts.files); err != nil {
+		return nil, nil, err
 	}
-	chartflags.Merge(values, fromFiles)
-	if err := chartflags.Apply(values, "", opts.set); err != nil {
-		return nil, err
+	chartflags.Merge(values, overrides)
+	for _, tree := range []helm.Values{values, overrides} { // A --set can change one item of a list in values.
+		if err := chartflags.Apply(tree, "", opts.set); err != nil {
+			return nil, nil, err
+		}
 	}
 	known := slices.Sorted(maps.Keys(project.Values.Apps))
 	apps, _ := values["apps"].(map[string]any) // the chart's schema reports another type
 	for id := range apps {
 		if !slices.Contains(known, id) {
-			return nil, cmdutil.FlagErrorf("the values name the app %q, but the run file has only %s%s", id, strings.Join(known, ", "), nearest.Hint(id, known))
+			return nil, nil, cmdutil.FlagErrorf("the values name the app %q, but the run file has only %s%s", id, strings.Join(known, ", "), nearest.Hint(id, known))
 		}
 	}
-	return values, nil
+	return values, overrides, nil
 }
 
 // printCommands suggests how to call the apps that listen, and how to see them.

@@ -23,10 +23,10 @@ import (
 type Deployment struct {
 	*Release
 	Project *mapping.Project
-	// Values are those of the project with the user's overrides.
-	Values  helm.Values
-	Builder *appimage.Builder
-	Checker podcheck.Checker
+	// Values are those of the project with the user's Overrides.
+	Values, Overrides helm.Values
+	Builder           *appimage.Builder
+	Checker           podcheck.Checker
 	// PushRuntime pushes the image of the control plane and the sidecars.
 	PushRuntime func(ctx context.Context, registry string) error
 	// Out gets the findings of a check, and the changes of a dry run.
@@ -89,6 +89,7 @@ func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err 
 	if d.given, err = projectchart.Read(d.Values); err != nil {
 		return nil, err
 	}
+	d.noteOverrides()
 	d.builds = d.imagesToBuild()
 	objects, err := d.objectsOf(rendered)
 	if err != nil {
@@ -195,6 +196,9 @@ func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release
 	}
 	changed, err = d.differs(ctx, current, next)
 	if err != nil || !changed {
+		return false, err
+	}
+	if err := d.confirmDroppedOverrides(current); err != nil {
 		return false, err
 	}
 	return true, d.checkUpgrade(ctx, l, next)

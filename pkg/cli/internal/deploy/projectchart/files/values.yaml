@@ -4,6 +4,8 @@
 images: {}
 # The registry to which they are pushed. "dapr deploy" reads it from the last revision.
 registry: ""
+# The names of the values from --values and --set. "dapr deploy" asks before it drops one of the last revision.
+overrides: []
 # The CPU architecture of these images, such as amd64. Their pods run only on such nodes.
 architecture: ""
 # The names of the Secrets with which nodes pull images.
