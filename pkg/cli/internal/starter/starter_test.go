@@ -61,7 +61,10 @@ func TestFiles(t *testing.T) {
 			assert.Contains(t, got["dapr.yaml"], "\nname: my-store\nisolated: true ")
 			assert.Contains(t, got["config.yaml"], "name: my-store\n")
 			assert.Regexp(t, `\nUSER [1-9]\d*(:\d+)?\n`, got["Dockerfile"])
-			assert.Contains(t, got[".dockerignore"], "secrets.json\n")
+			for _, private := range []string{"secrets.json", "*.state", "*.backup", "*.previous"} { // the manual's names for backups
+				assert.Contains(t, got[".dockerignore"], "\n**/"+private+"\n")
+				assert.Contains(t, got[".gitignore"], "\n"+private+"\n")
+			}
 			assert.Contains(t, got["dapr.yaml"], "\ndashboard: true\n")
 			assert.Contains(t, got["README.md"], "\ndapr run -f .\ndapr invoke -a orders -m orders -f order.json\n")
 			assert.Equal(t, strings.Contains(got["order.json"], `"id"`), strings.Contains(got["README.md"], "charges only once"))
