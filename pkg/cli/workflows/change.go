@@ -179,7 +179,8 @@ func (a *App) send(ctx context.Context, c Change, id string) Result {
 		return Result{ID: id, Skipped: "it was already rerun as " + started.ID}
 	}
 	r := Result{ID: id, NewID: started.ID, Err: err}
-	if err == nil && c.Action == workflowapi.RerunFromFailure {
+	isRerun := c.Action == workflowapi.Rerun || c.Action == workflowapi.RerunFromFailure
+	if err == nil && isRerun {
 		r.Hint = `A rerun has a new instance ID, so idempotency keys that contain it change. "dapr workflow retry" keeps the ID.`
 	}
 	return r
