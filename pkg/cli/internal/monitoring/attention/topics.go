@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -61,7 +62,12 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 			})
 		}
 	}
-	if err != nil && expectsLetters {
+	switch {
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded): // A broker that hangs causes no symptom until a call times out.
+		found = append(found, Item{
+			Tone: "warn", Icon: "events", Title: "The topics could not be read in time", Text: "A broker may be down, or hang.", Place: place("events"),
+		})
+	case err != nil && expectsLetters:
 		found = append(found, Unread("all dead letters", err, place("events")))
 	}
 	return found
