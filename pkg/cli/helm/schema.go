@@ -73,7 +73,7 @@ func (c *Chart) problems(e *jsonschema.ValidationError) []string {
 	case *kind.AdditionalProperties:
 		var problems []string
 		for _, name := range k.Properties {
-			problems = append(problems, c.unknown(e.InstanceLocation, name))
+			problems = append(problems, c.unknown(e.InstanceLocation, name, names(c.schema.at(e.SchemaURL)["properties"])...))
 		}
 		return problems
 	case *kind.Pattern:
@@ -93,11 +93,11 @@ func (c *Chart) problems(e *jsonschema.ValidationError) []string {
 	return problems
 }
 
-// unknown reports an unknown value, and suggests a similar name.
-func (c *Chart) unknown(path []string, name string) string {
+// unknown reports an unknown value, and suggests a similar name among the defaults and the others.
+func (c *Chart) unknown(path []string, name string, others ...string) string {
 	at := strings.Join(append(slices.Clone(path), name), ".")
 	known, _ := c.defaults.Lookup(path...)
-	if near := nearest.Name(name, names(known)); near != "" && near != name {
+	if near := nearest.Name(name, append(names(known), others...)); near != "" && near != name {
 		return fmt.Sprintf("%s: there is no such value; did you mean %q?", at, near)
 	}
 	return at + ": there is no such value"
@@ -105,15 +105,18 @@ func (c *Chart) unknown(path []string, name string) string {
 
 // wanted returns the description from the part of the schema that an error refers to.
 func (c *Chart) wanted(url string) string {
-	_, pointer, _ := strings.Cut(url, "#")
-	at := c.schema.tree
-	for name := range strings.SplitSeq(strings.Trim(pointer, "/"), "/") {
-		tree, _ := at.(map[string]any)
-		at = tree[name]
-	}
-	tree, _ := at.(map[string]any)
-	if text, ok := tree["description"].(string); ok {
+	if text, ok := c.schema.at(url)["description"].(string); ok {
 		return "; want " + text
 	}
 	return ""
+}
+
+// at returns the part of the schema that a URL names, or nil.
+func (s schema) at(url string) map[string]any {
+	_, pointer, _ := strings.Cut(url, "#")
+	tree, _ := s.tree.(map[string]any)
+	for name := range strings.SplitSeq(strings.Trim(pointer, "/"), "/") {
+		tree, _ = tree[name].(map[string]any)
+	}
+	return tree
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 )
 
 // declining is a user who answers no.
@@ -43,4 +44,13 @@ func TestForgottenValuesNeedAConfirmation(t *testing.T) {
 		require.ErrorIs(t, err, errDeclined, c)
 		require.Contains(t, user.question, "was given "+c.dropped+", and this one is not")
 	}
+}
+
+func TestAMisspelledValueOfAnAppGetsASuggestion(t *testing.T) {
+	chart, err := projectchart.Load()
+	require.NoError(t, err)
+	values := helm.Values{}
+	values.Put(2, "apps", "orders", "replica")
+	_, err = chart.Template(t.Context(), helm.Target{Release: "shop", Namespace: "shop"}, values)
+	require.ErrorContains(t, err, `apps.orders.replica: there is no such value; did you mean "replicas"?`)
 }
