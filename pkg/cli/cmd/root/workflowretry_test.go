@@ -147,3 +147,9 @@ func TestTerminateGivesUpAFailedInstanceOnlyOnRequest(t *testing.T) {
 		assert.Equal(t, want, strings.Count(out+errOut, "cannot be retried"), selector)
 	}
 }
+
+func TestAnErrorFilterWithoutAMatchIsExplained(t *testing.T) {
+	h := &workflowHost{instances: []workflowapi.Instance{{ID: "a", Status: "FAILED", Failure: "the bank is down"}}}
+	_, errOut, _ := withWorkflows(t, h).run("workflow", "-k", "retry", "--filter-error", "Bank")
+	assert.Contains(t, errOut, "--filter-error is case-sensitive")
+}

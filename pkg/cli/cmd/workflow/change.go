@@ -104,6 +104,9 @@ func (c *changer) apply(ctx context.Context, ids []string) error {
 			if c.change.Action == workflowapi.Resume {
 				c.hints = append(c.hints, workflows.RetryHint)
 			}
+			if c.change.Error != "" {
+				c.hints = append(c.hints, `--filter-error is case-sensitive. "dapr workflow explain" shows the error of an instance.`)
+			}
 			return nil
 		case c.dryRun:
 			return c.showPlan(ctx, app, instances)
