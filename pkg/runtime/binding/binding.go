@@ -215,7 +215,7 @@ func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding,
 		}
 	}
 	if b.o.App == nil && opened.input != nil && (opened.declared || opened.output == nil) {
-		b.log.Warn("the app gets no events of binding " + spec.Name + ", because it has no port: set --app-port, or give the component scopes if it is for another app")
+		b.log.Warn("the app gets no events of binding " + spec.Name + ", because it has no port: set --app-port (appPort in a run file), or give the component scopes if it is for another app")
 	}
 	if opened.output == nil {
 		return opened, nil

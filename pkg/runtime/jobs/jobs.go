@@ -91,7 +91,7 @@ func New(o Options) *Block {
 		onJob: app.NewRenamed[*runtimev1.JobEventRequest, runtimev1.JobEventResponse](
 			runtimev1.AppCallback_OnJobEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnJobEventAlpha1_FullMethodName),
 		spelling:   nearmiss.New(log, nearmiss.Names{Of: "the data of a job", Exact: []string{workflowKey}}),
-		warnNoPort: sync.OnceFunc(func() { log.Warn("the app gets no jobs, because it has no port: set --app-port") }),
+		warnNoPort: sync.OnceFunc(func() { log.Warn("the app gets no jobs, because it has no port: set --app-port (appPort in a run file)") }),
 	}
 	if o.Scheduler != nil && o.Workflows != nil {
 		o.Scheduler.HandleWorkflowJobs(b.startWorkflow)

@@ -99,9 +99,9 @@ func (b *Block) warnOfStream(s *subscription.Subscription) {
 func (b *Block) whyIgnored(s, used *subscription.Subscription, hasBroker bool) string {
 	switch {
 	case b.o.App == nil && s.HasTargets() && !s.OnlyTargets():
-		return "the app has no port, which the paths among its routes need: set --app-port, or remove them"
+		return "the app has no port, which the paths among its routes need: set --app-port (appPort in a run file), or remove them"
 	case b.o.App == nil && !s.HasTargets():
-		return "the app has no port: set --app-port, or give the Subscription scopes if it is for another app"
+		return "the app has no port: set --app-port (appPort in a run file), or give the Subscription scopes if it is for another app"
 	case !hasBroker:
 		reason := ""
 		if b.o.WhyAbsent != nil {

@@ -155,7 +155,10 @@ func (b *Block) Get(ctx context.Context, storeName, key string, metadata map[str
 	}
 	values, err := open.Component.get(ctx, key, metadata)
 	if errors.Is(err, errclass.Missing) { // The secret may be optional, or its name misspelled.
-		b.symptoms.Notify(notice.Notice{Kind: notice.Hint, Title: "the secret store " + storeName + " has no such secret", Cause: fmt.Sprintf("%.200q", key)})
+		b.symptoms.Notify(notice.Notice{
+			Kind: notice.Hint, Title: "the secret store " + storeName + " has no such secret", Cause: fmt.Sprintf("%.200q", key),
+			Remedy: "correct the name, or add the secret where that component reads its secrets, such as its secretsFile",
+		})
 	}
 	if err != nil {
 		return nil, errGet(storeName, key, err)
