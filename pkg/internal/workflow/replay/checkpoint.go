@@ -226,7 +226,7 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 		if a == nil {
 			return h.changed(at, absent)
 		}
-		if !fits(h[at], a) {
+		if !h.fits(at, a) {
 			return h.changed(at, stepOfAction(a))
 		}
 		if m := h.renamedWait(at, a.GetCreateTimer()); m != nil {

@@ -151,7 +151,7 @@ func (h history) diagnose(n int, actions []*protos.WorkflowAction) *Mismatch {
 			// A different step under the number of a recorded step means that the code has changed. The timer of a wait
 			// without a timeout is exempt, because only some SDK versions create that timer.
 			if at, ok := begun[a.GetId()]; ok && !workflowhistory.Endless(h[at]) && !endless(a) {
-				if !fits(h[at], a) {
+				if !h.fits(at, a) {
 					m = h.changed(at, stepOfAction(a))
 				}
 			}

@@ -192,17 +192,34 @@ func timerStep(wait *protos.TimerOriginExternalEvent) Step {
 
 // fits reports whether the step that an action begins can take the result of a recorded step. Only kinds and names count.
 // A timer without an origin also matches a wait for an event, because older SDKs record a wait's timeout that way.
-func fits(recorded *protos.HistoryEvent, a *protos.WorkflowAction) bool {
-	was, _ := stepOfEvent(recorded)
+func (h history) fits(at int, a *protos.WorkflowAction) bool {
+	was, _ := stepOfEvent(h[at])
 	now := stepOfAction(a)
-	created, timer := recorded.GetTimerCreated(), a.GetCreateTimer()
+	created, timer := h[at].GetTimerCreated(), a.GetCreateTimer()
 	switch {
 	case created == nil || timer == nil:
 		return was == now
 	case created.GetOrigin() == nil || timer.GetOrigin() == nil:
 		return true
+	case was.Kind != now.Kind:
+		return h.hasPassedTimer(at)
 	}
-	return was.Kind == now.Kind && strings.EqualFold(was.Name, now.Name)
+	return strings.EqualFold(was.Name, now.Name)
+}
+
+// hasPassedTimer reports whether a recorded timer has fired, and a step has begun since. That step then shows whether the
+// code still goes the same way. For example, it does if a sleep has become a wait whose timeout is ignored.
+func (h history) hasPassedTimer(at int) bool {
+	hasFired := false
+	for _, e := range h[at+1:] {
+		if _, begins := stepOfEvent(e); begins && hasFired {
+			return true
+		}
+		if fired := e.GetTimerFired(); fired != nil && fired.GetTimerId() == h[at].GetEventId() {
+			hasFired = true
+		}
+	}
+	return false
 }
 
 // endless reports whether an action creates a timer that never fires. Newer SDKs create such a timer when a workflow

@@ -42,3 +42,19 @@ func TestAChangedWaitIsAMismatch(t *testing.T) {
 		assert.Equal(t, c.want, got, name)
 	}
 }
+
+func TestAPassedSleepMayBecomeAWait(t *testing.T) {
+	const sleep, fired, next = `{executionStarted{name:"w"}}, {eventId:1 timerCreated{createTimer{}}}`, `, {timerFired{timerId:1}}`, `, {eventId:2 taskScheduled{name:"pay"}}`
+	for history, fits := range map[string]bool{
+		sleep + fired + next:                       true,
+		sleep + fired:                              false, // A removed sleep would end the wait after it.
+		sleep + next + fired:                       false,
+		sleep + `, {timerFired{timerId:7}}` + next: false,
+	} {
+		var req protos.WorkflowRequest
+		var res protos.WorkflowResponse
+		require.NoError(t, prototext.Unmarshal([]byte("pastEvents:["+history+"]"), &req))
+		require.NoError(t, prototext.Unmarshal([]byte(`actions:[{id:1 createTimer{externalEvent{name:"skip"}}}, {id:2 scheduleTask{name:"pay"}}]`), &res))
+		assert.Equal(t, fits, replay.Checkpoints(req.GetPastEvents())[0].Compare(&res) == nil, history)
+	}
+}
