@@ -90,8 +90,10 @@ func New(o Options) *Block {
 		o: o, log: log, window: o.Load.NewWindow(), metrics: newMetrics(o.Metrics, o.Namespace), warnWaiting: rate.Sometimes{Interval: time.Minute},
 		onJob: app.NewRenamed[*runtimev1.JobEventRequest, runtimev1.JobEventResponse](
 			runtimev1.AppCallback_OnJobEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnJobEventAlpha1_FullMethodName),
-		spelling:   nearmiss.New(log, nearmiss.Names{Of: "the data of a job", Exact: []string{workflowKey}}),
-		warnNoPort: sync.OnceFunc(func() { log.Warn("the app gets no jobs, because it has no port: set --app-port (appPort in a run file)") }),
+		spelling: nearmiss.New(log, nearmiss.Names{Of: "the data of a job", Exact: []string{workflowKey}}),
+		warnNoPort: sync.OnceFunc(func() {
+			log.Warn("the app gets no jobs, because it has no port: set --app-port (appPort in a run file)")
+		}),
 	}
 	if o.Scheduler != nil && o.Workflows != nil {
 		o.Scheduler.HandleWorkflowJobs(b.startWorkflow)

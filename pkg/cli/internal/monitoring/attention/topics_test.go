@@ -18,7 +18,7 @@ import (
 )
 
 // expired is a context whose deadline passes when it is canceled.
-type expired struct{ context.Context }
+type expired struct{ context.Context } //nolint:containedctx // it is a context itself
 
 func (c expired) Err() error {
 	if c.Context.Err() != nil {
