@@ -45,6 +45,8 @@ const (
 	// buildUpTime comes before both learningTime and loadTime for a load of twice the capacity. Its first call may time
 	// out only after two timeouts, and later on a replica that happens to get less than its share.
 	buildUpTime = 15 * time.Second
+	// firstScan is the earliest time after the start of a burst at which a sidecar's periodic scan for stuck workflows begins.
+	firstScan = 5*time.Minute - preparation - wakeTime
 	// probeEvery is the pause between the reads of another client.
 	probeEvery = 2 * time.Second
 
@@ -236,12 +238,20 @@ func (b *burst) offerSaves(multiple int, lasts time.Duration) {
 	time.Sleep(normalAfter)
 }
 
-// saveWithinCapacity sends a burst that the store can do well within the timeout of its calls.
+// saveWithinCapacity sends a burst that the store can do well within the timeout of its calls. Only after a long
+// burst may the saves share the store with other work: the hundred reads of a periodic scan take this store ten seconds.
 func (b *burst) saveWithinCapacity() {
-	p := b.app.readyPod(b.dice)
-	for n := range int(3 * time.Second / timePerCall) {
+	const saves = int64(3 * time.Second / timePerCall)
+	p, before := b.app.readyPod(b.dice), b.world.capacity.completed.Load()
+	for n := range saves {
 		b.world.clients.Go(func() {
-			if o := b.save(p, fmt.Sprint("after", n)); o.responded.Sub(o.sent) > promptBound {
+			o := b.save(p, fmt.Sprint("after", n))
+			allowed := promptBound
+			if time.Since(b.due) > firstScan {
+				others := max(0, b.world.capacity.completed.Load()-before-saves)
+				allowed += time.Duration(others) * timePerCall
+			}
+			if o.responded.Sub(o.sent) > allowed {
 				b.world.violate(requestStarved, "a save after the burst has ended only at %s: %s", b.world.clock(o.responded), o.body)
 			}
 		})
