@@ -22,12 +22,17 @@ func TestCopiesOfResultsHaveALimit(t *testing.T) {
 				e.keepCopy(k, finished, maxCopies/3)
 			}
 		}
+		kept := func() int {
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			return len(e.runs)
+		}
 		for range 2 { // The expired copies make room again.
 			finishThree()
-			require.Len(t, e.runs, 2)
+			require.Equal(t, 2, kept())
 			time.Sleep(linger)
 			synctest.Wait()
-			require.Empty(t, e.runs)
+			require.Zero(t, kept())
 		}
 	})
 }
