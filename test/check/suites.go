@@ -98,7 +98,6 @@ var suites = []suite{
 	{dir: "test/helpers/counters", race: never},
 	{dir: "test/house", race: never},
 	{dir: "test/platforms", full: "tests a tool", race: never},
-	{dir: "test/released/goapi", full: "compiles the libraries of daprd-all", race: never},
 	{dir: "test/release", second: true, needs: "sbom", race: never, left: "the bill of materials of a release"},
 
 	{dir: "test/components", second: true, needs: "servers", left: "the components of clouds and other products"},

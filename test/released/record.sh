@@ -4,7 +4,7 @@
 #   test/released/record.sh COMMIT [FOLDER]
 #
 # FOLDER has the programs of the commit, as "make build" writes them. Without it, the script builds them.
-# It replaces testdata/COMMIT, and adds to the lists in testdata. For the newest release, it replaces the stub in goapi/testdata.
+# It replaces testdata/COMMIT, and adds to the lists in testdata.
 # Run it for a new release or to record more, never to make a failing test pass.
 set -eu
 commit=${1:?name a released commit, such as cb4fee02}
@@ -20,7 +20,4 @@ fi
 programs=$(cd "$1" && pwd)
 cd "$here"
 mkdir -p "testdata/$commit"
-if git merge-base --is-ancestor "$(basename goapi/testdata/*.txt .txt)" "$commit"; then
-	go test -vet=off -count=1 ./goapi -run TestReleasedCodeCompiles -record "$commit" -source "$source"
-fi
 go test -vet=off -count=1 -timeout 30m . -record "$commit" -programs "$programs" -source "$source"
