@@ -23,7 +23,7 @@ import (
 // openScheduler starts the scheduler on the server, and returns when it has loaded the jobs.
 func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop func(), err error) {
 	dir, log := l.dir, l.log
-	if err := os.MkdirAll(localservice.JobsMarks(dir), 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(localservice.JobsMarks(dir), 0o700); err != nil {
 		return nil, err
 	}
 	store, err := boltstore.Open(localservice.JobsData(dir))
@@ -126,11 +126,6 @@ func (s *markingStore) mark(text string) error {
 	if path := localservice.JobsMark(s.dir, a.namespace, a.id); !localservice.HasJobs(s.dir, a.namespace, a.id) {
 		if err := atomicfile.WriteFile(path, nil, 0o600); err != nil {
 			return err
-		}
-		// The name must survive a power failure, as the job does.
-		if dir, err := os.Open(filepath.Dir(path)); err == nil {
-			_ = dir.Sync() // Windows cannot
-			_ = dir.Close()
 		}
 	}
 	s.marked[a] = true

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -43,7 +42,7 @@ func (s fileStore) create(complete func(material) (material, bool, error)) (m ma
 			err = fmt.Errorf("write the trust bundle to %s: %w; set --issuer-credentials to a writable directory", s.dir, err)
 		}
 	}()
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(s.dir, 0o700); err != nil {
 		return m, err
 	}
 	release, err := filelock.Acquire(filepath.Join(s.dir, ".lock"))

@@ -16,15 +16,18 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
-// WriteFile replaces the file at path. The data is safely on disk before the file is
-// replaced. If perm allows only the owner, the file is private on Windows too.
+// WriteFile replaces the file at path. When it returns, the new file survives a power
+// failure. If perm allows only the owner, the file is private on Windows too.
 func WriteFile(path string, data []byte, perm fs.FileMode) error {
-	return write(path, bytesOf(data), perm, (*os.File).Sync)
+	return WriteStream(path, bytesOf(data), perm)
 }
 
 // WriteStream is WriteFile for the content that fill writes. If fill fails, the file stays as it is.
 func WriteStream(path string, fill func(io.Writer) error, perm fs.FileMode) error {
-	return write(path, fill, perm, (*os.File).Sync)
+	if err := write(path, fill, perm, (*os.File).Sync); err != nil {
+		return err
+	}
+	return SyncDirectory(filepath.Dir(path))
 }
 
 // WriteTemporary is WriteFile for a file that nobody needs after the computer has crashed. It does not

@@ -83,7 +83,10 @@ func (f dir) add(export func(io.Writer) (jobs int, err error)) (file, error) {
 	}
 	made := time.Now().UTC().Truncate(time.Second)
 	name := fmt.Sprintf("%s-%d.export.gz", made.Format(nameTime), jobs)
-	return file{name, made, jobs}, atomicfile.Rename(out.Name(), f.path(name))
+	if err := atomicfile.Rename(out.Name(), f.path(name)); err != nil {
+		return file{}, err
+	}
+	return file{name, made, jobs}, atomicfile.SyncDirectory(string(f))
 }
 
 // prune deletes all but the newest keep backups. A scheduler that has lost its data starts empty, and its backups

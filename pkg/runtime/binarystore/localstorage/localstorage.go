@@ -170,7 +170,7 @@ func (s *store) Delete(_ context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return syncDirectory(filepath.Dir(path))
+	return atomicfile.SyncDirectory(filepath.Dir(path))
 }
 
 func notFound(err error) error {

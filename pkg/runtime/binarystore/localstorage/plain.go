@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 var (
@@ -96,6 +98,6 @@ func (p plainFiles) remove(name string) error {
 		if err := root.Remove(name); err != nil {
 			return err
 		}
-		return syncDirectory(filepath.Dir(filepath.Join(p.root, name)))
+		return atomicfile.SyncDirectory(filepath.Dir(filepath.Join(p.root, name)))
 	})
 }

@@ -9,9 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
@@ -31,7 +29,7 @@ func (s *store) upload(ctx context.Context, name string, content io.Reader, over
 	if err := s.mayWrite(name, overwrite); err != nil {
 		return err
 	}
-	if err := makeDirectory(s.uploads); err != nil {
+	if err := atomicfile.MakeDirectory(s.uploads, 0o700); err != nil {
 		return err
 	}
 	id := filepath.Join(s.uploads, rand.Text())
@@ -47,13 +45,13 @@ func (s *store) upload(ctx context.Context, name string, content io.Reader, over
 	if err := write(id+partSuffix, header(name), content); err != nil {
 		return err
 	}
-	if err := makeDirectory(filepath.Dir(path)); err != nil {
+	if err := atomicfile.MakeDirectory(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	if err := s.commit(ctx, id+partSuffix, name, overwrite); err != nil {
 		return err
 	}
-	if err := syncDirectory(filepath.Dir(path)); err != nil {
+	if err := atomicfile.SyncDirectory(filepath.Dir(path)); err != nil {
 		return err
 	}
 	if err := s.plain.remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -143,37 +141,6 @@ func removeUnlessRunning(part string) error {
 		return err
 	}
 	if err := os.Remove(part); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// makeDirectory is os.MkdirAll for directories that survive a crash of the machine.
-func makeDirectory(path string) error {
-	parent := filepath.Dir(path)
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
-		return err
-	}
-	if err := makeDirectory(parent); err != nil {
-		return err
-	}
-	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return syncDirectory(parent)
-}
-
-// syncDirectory writes the entries of a directory to the disk, on the systems that can do so.
-func syncDirectory(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	directory, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer directory.Close()
-	if err := directory.Sync(); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	return nil

@@ -68,7 +68,7 @@ func Open(l layout.Layout, dir, name string) (Project, error) {
 }
 
 func open(l layout.Layout, dir, name string) (p Project, err error) {
-	if err := os.MkdirAll(DataDir(dir), 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(DataDir(dir), 0o700); err != nil {
 		return p, err
 	}
 	release, err := filelock.Acquire(ownerPath(l, ".lock"))
