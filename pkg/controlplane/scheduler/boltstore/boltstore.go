@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -46,16 +45,14 @@ type Store struct {
 var _ scheduler.Store = (*Store)(nil)
 
 // Open opens the file at path, and creates it and its directory if needed. One process at a time can have it open.
-func Open(path string) (*Store, error) { return open(runtime.GOOS, path) }
-
-func open(goos, path string) (*Store, error) {
+func Open(path string) (*Store, error) {
 	s := &Store{path: path}
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = boltfile.Guard(func() error { return create(path) })
 	}
 	if err == nil {
-		s.db, err = boltfile.Open(path, options(goos))
+		s.db, err = boltfile.Open(path, bbolt.Options{Timeout: lockTimeout})
 	}
 	if err != nil {
 		return nil, s.explain(err)
@@ -66,27 +63,12 @@ func open(goos, path string) (*Store, error) {
 	return s, nil
 }
 
-// options chooses how a commit waits for the disk. On macOS, Go's Sync is F_FULLFSYNC, which empties the cache of
-// the whole drive and takes about 20 ms, twice in each commit. O_SYNC hands each write to the drive instead, in the
-// order that bbolt needs. So the file survives a kill and a crash of the system, and like the default state store,
-// it depends on the drive's cache in a power failure.
-func options(goos string) bbolt.Options {
-	o := bbolt.Options{Timeout: lockTimeout}
-	if goos == "darwin" {
-		o.NoSync = true
-		o.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
-			return os.OpenFile(name, flag|os.O_SYNC, mode)
-		}
-	}
-	return o
-}
-
 // SkipSync makes writes quick, for jobs that need not survive a power failure. Call it before the store is used.
 func (s *Store) SkipSync() { s.db.NoSync = true }
 
 // create lets the file appear whole, because bbolt cannot open one that a full disk has cut short.
 func create(path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	draft := path + ".new"
@@ -102,15 +84,10 @@ func create(path string) error {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
-	if err := atomicfile.Rename(draft, path); err != nil || runtime.GOOS == "windows" {
+	if err := atomicfile.Rename(draft, path); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return atomicfile.SyncDirectory(filepath.Dir(path))
 }
 
 // Close closes the file.

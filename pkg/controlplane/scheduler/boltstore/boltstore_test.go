@@ -3,12 +3,10 @@ package boltstore_test
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -24,7 +22,6 @@ import (
 
 func opener(t *testing.T, dir string) func() scheduler.Store {
 	t.Helper()
-	goos := cmp.Or(os.Getenv(systemVariable), runtime.GOOS)
 	var open *boltstore.Store
 	closeOpen := func() {
 		if open != nil {
@@ -35,7 +32,7 @@ func opener(t *testing.T, dir string) func() scheduler.Store {
 	return func() scheduler.Store {
 		closeOpen()
 		var err error
-		open, err = boltstore.OpenOn(goos, filepath.Join(dir, "data", "jobs.db"))
+		open, err = boltstore.Open(filepath.Join(dir, "data", "jobs.db"))
 		require.NoError(t, err)
 		return open
 	}
@@ -69,20 +66,17 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
-// The variables of the process that is killed.
-const (
-	childVariable  = "BOLTSTORE_TEST_FOLDER"
-	systemVariable = "BOLTSTORE_TEST_SYSTEM"
-)
+// childVariable gives its directory to the process that is killed.
+const childVariable = "BOLTSTORE_TEST_FOLDER"
 
 func TestAcknowledgedJobsSurviveAKill(t *testing.T) {
 	if dir := os.Getenv(childVariable); dir != "" {
 		scheduleUntilKilled(t, dir)
 	}
 	dir, acknowledged := t.TempDir(), map[string]bool{}
-	for round, goos := range []string{"darwin", "linux", "darwin"} { // all share one file format
+	for round := range 3 {
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
-		child.Env = append(os.Environ(), childVariable+"="+dir, systemVariable+"="+goos)
+		child.Env = append(os.Environ(), childVariable+"="+dir)
 		output, err := child.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, child.Start())
