@@ -1,5 +1,6 @@
 // Package localstorage is the driver of bindings.localstorage. The component library's driver lists absolute paths, but
-// takes every fileName as relative to its rootPath. This one accepts the names that it has listed.
+// takes every fileName as relative to its rootPath. This one accepts the names that it has listed. It also syncs each
+// change before it acknowledges it.
 package localstorage
 
 import (
@@ -29,13 +30,30 @@ func New(l logger.Logger) bindings.OutputBinding {
 
 // Invoke implements bindings.OutputBinding.
 func (d driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
-	if name, listed := relative(*rootField.Of(d.LocalStorage), req.Metadata[fileNameKey]); listed {
-		changed := *req
-		changed.Metadata = maps.Clone(req.Metadata)
-		changed.Metadata[fileNameKey] = name
-		req = &changed
+	if name, listed := relative(d.root(), req.Metadata[fileNameKey]); listed {
+		req = named(req, name)
 	}
-	return d.LocalStorage.Invoke(ctx, req)
+	switch req.Operation {
+	case bindings.CreateOperation:
+		return d.create(ctx, req)
+	case bindings.DeleteOperation:
+		return nil, d.delete(ctx, req)
+	case bindings.ListOperation:
+		return d.list(ctx, req)
+	default:
+		return d.LocalStorage.Invoke(ctx, req)
+	}
+}
+
+func (d driver) root() string { return *rootField.Of(d.LocalStorage) }
+
+// named returns a copy of a request with another fileName.
+func named(req *bindings.InvokeRequest, name string) *bindings.InvokeRequest {
+	changed := *req
+	changed.Metadata = make(map[string]string, len(req.Metadata)+1)
+	maps.Copy(changed.Metadata, req.Metadata)
+	changed.Metadata[fileNameKey] = name
+	return &changed
 }
 
 // relative returns the name below root of an absolute path within root. With the root /files, Dapr and earlier releases

@@ -2,8 +2,10 @@ package localstorage_test
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/dapr/components-contrib/bindings"
@@ -52,4 +54,40 @@ func TestListedNames(t *testing.T) {
 		require.NoError(t, os.WriteFile(root+root+"/old.txt", []byte("kept"), 0o600))
 		require.Equal(t, "kept", call("get", root+"/old.txt", ""))
 	}
+}
+
+func TestAnOverwriteNeverTruncatesTheEarlierContent(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows cannot replace an open file")
+	}
+	root, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	driver := localstorage.New(telemetry.ForDriver(telemetry.Discard()))
+	var settings bindings.Metadata
+	settings.Properties = map[string]string{"rootPath": root}
+	require.NoError(t, driver.Init(t.Context(), settings))
+	path := filepath.Join(root, "invoice")
+	require.NoError(t, os.WriteFile(path, []byte("one hat"), 0o600))
+	require.NoError(t, os.Chmod(path, 0o640))
+	earlier, err := os.Open(path)
+	require.NoError(t, err)
+	defer earlier.Close()
+
+	created, err := driver.Invoke(t.Context(), &bindings.InvokeRequest{Operation: "create", Data: []byte(`"two hats"`), Metadata: map[string]string{"fileName": "invoice"}})
+	require.NoError(t, err)
+	require.JSONEq(t, `{"fileName":"invoice"}`, string(created.Data))
+	content, err := io.ReadAll(earlier)
+	require.NoError(t, err)
+	require.Equal(t, "one hat", string(content))
+	content, err = os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, "two hats", string(content))
+	info, err := os.Stat(path)
+	require.NoError(t, err)
+	require.EqualValues(t, 0o640, info.Mode().Perm())
+
+	require.NoError(t, os.WriteFile(filepath.Join(root, ".dapr-draft-OF-A-CRASH"), nil, 0o600))
+	listed, err := driver.Invoke(t.Context(), &bindings.InvokeRequest{Operation: "list"})
+	require.NoError(t, err)
+	require.JSONEq(t, `["`+path+`"]`, string(listed.Data))
 }
