@@ -9,11 +9,8 @@ spec:
   type: state.sqlite
   version: v1
   metadata:
-  # What is saved outlives every process, killed or not; only a machine that loses
-  # power may lose the last moments. synchronous(FULL) keeps those, too, and makes
-  # a save take fifteen times as long.
   - name: connectionString
-    value: {{ printf "%s?_pragma=synchronous(NORMAL)" .StateDB | printf "%q" }}
+    value: {{ printf "%q" .StateDB }}
   # How long a write waits for another app's before it fails.
   - name: busyTimeout
     value: 10s

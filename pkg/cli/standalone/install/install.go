@@ -155,6 +155,9 @@ func (in *installer) install(ctx context.Context, templates []string) error {
 	if err := in.installPrograms(ctx, manifest); err != nil {
 		return err
 	}
+	if err := in.syncDefaultStore(); err != nil {
+		return err
+	}
 	for _, name := range templates {
 		if hadComponents && in.isDeclined(name) {
 			in.report.Deleted = append(in.report.Deleted, l.Absolute(name))
@@ -360,8 +363,7 @@ func (in *installer) render(name string) error {
 		return fmt.Errorf("write %s: %w", file, err)
 	}
 	in.undo = append(in.undo, func() error { return os.Remove(file) })
-	sum := sha256.Sum256(b.Bytes())
-	in.inventory.set(item{Path: name, Size: int64(b.Len()), SHA256: hex.EncodeToString(sum[:])})
+	in.inventory.set(fileItem(name, b.Bytes()))
 	in.report.Created = append(in.report.Created, file)
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -98,4 +99,40 @@ func TestUninstallKeepsTheDataOfTheStores(t *testing.T) {
 	}
 	require.Equal(t, []string{"data/", "data/binarystore/", "data/binarystore/a", "data/searchstore.db", "data/vectorstore.db"}, uninstall(false))
 	require.Empty(t, uninstall(true))
+}
+
+func TestAnUpgradeMakesTheUnchangedStateStoreSync(t *testing.T) {
+	const comment = "  # What is saved outlives every process, killed or not; only a machine that loses\n  # power may lose the last moments.\n"
+	for name, usersChange := range map[string]string{"unchanged": "", "changed": "# mine\n"} {
+		t.Run(name, func(t *testing.T) {
+			l := newLayout(t)
+			_, err := Init(t.Context(), l, testSource(t, "1.0.0"), InitOptions{})
+			require.NoError(t, err)
+			file := l.Absolute(statestoreFile)
+			current, err := os.ReadFile(file)
+			require.NoError(t, err)
+			require.NotContains(t, string(current), "synchronous")
+			earlier := strings.NewReplacer("  - name: connectionString", comment+"  - name: connectionString", `.db"`, `.db?_pragma=synchronous(NORMAL)"`).Replace(string(current))
+			inv, err := readInventory(l)
+			require.NoError(t, err)
+			inv.set(fileItem(statestoreFile, []byte(earlier)))
+			require.NoError(t, inv.write(l))
+			write(t, file, earlier+usersChange)
+
+			// "dapr run" upgrades without templates.
+			_, err = install(t.Context(), installer{layout: l, source: testSource(t, "1.1.0")}, nil)
+			require.NoError(t, err)
+			got, err := os.ReadFile(file)
+			require.NoError(t, err)
+			if usersChange != "" {
+				require.Equal(t, earlier+usersChange, string(got))
+				return
+			}
+			require.Equal(t, string(current), string(got))
+			plan, err := PlanRemoval(l, false)
+			require.NoError(t, err)
+			require.NoError(t, plan.Do())
+			require.NoFileExists(t, file, "it still counts as unchanged")
+		})
+	}
 }

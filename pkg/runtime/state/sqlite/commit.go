@@ -46,7 +46,7 @@ func (s *Store) lead(own ...*write) {
 	// Requests that are ready to run reach the queue, and other processes can take the lock.
 	runtime.Gosched()
 	// The others join when the file is locked. Until then, they can give up.
-	tx, err := s.db.BeginTx(context.WithoutCancel(own[0].ctx), nil)
+	tx, end, err := s.begin(own[0].ctx)
 	if err != nil {
 		for _, w := range own {
 			w.done <- s.explain(err)
@@ -61,7 +61,7 @@ func (s *Store) lead(own ...*write) {
 			w.done <- s.explain(results[i])
 		}
 	}()
-	err = s.commit(tx, group)
+	err = s.commit(tx, end, group)
 	for i, w := range group {
 		if err == nil || len(group) == 1 {
 			results[i] = cmp.Or(err, w.refused)
@@ -93,19 +93,19 @@ func (s *Store) commitAlone(w *write) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
-	tx, err := s.db.BeginTx(context.WithoutCancel(w.ctx), nil)
+	tx, end, err := s.begin(w.ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.commit(tx, []*write{w}); err != nil {
+	if err := s.commit(tx, end, []*write{w}); err != nil {
 		return err
 	}
 	return w.refused
 }
 
-// commit executes the writes one after the other, and ends tx. After an error, none has taken effect.
-func (s *Store) commit(tx *sql.Tx, group []*write) error {
-	defer tx.Rollback() //nolint:errcheck // it fails after a commit, and if SQLite has rolled back by itself
+// commit executes the writes one after the other, in a transaction from begin. After an error, none has taken effect.
+func (s *Store) commit(tx *sql.Tx, end func(), group []*write) error {
+	defer end()
 	// All writes of the group have arrived, so one check covers them.
 	if err := s.guard.Check(); err != nil {
 		return err

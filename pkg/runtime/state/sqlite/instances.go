@@ -106,11 +106,11 @@ func (s *Store) exclusively(ctx context.Context, write func(*sql.Tx) error) erro
 		return err
 	}
 	defer func() { <-s.writer }()
-	tx, err := s.db.BeginTx(context.WithoutCancel(ctx), nil)
+	tx, end, err := s.begin(ctx)
 	if err != nil {
 		return s.explain(err)
 	}
-	defer tx.Rollback() //nolint:errcheck // it fails after a commit
+	defer end()
 	if err := s.guard.Check(); err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@
 //
 // SQLite allows only one writer at a time. Others sleep and retry, and can fail with
 // "database is locked". With the queue, the calls of one sidecar wait for their turn
-// instead, and those that wait share one commit. Only other processes that use the same
-// file can still cause retries.
+// instead, and those that wait share one commit, and so one sync of the disk. Only other
+// processes that use the same file can still cause retries.
 package sqlite
 
 import (
@@ -47,6 +47,7 @@ type Store struct {
 	writer  chan struct{} // full during a transaction
 	waiting chan *write   // has no buffer: the holder of writer receives the writes that join its transaction
 	readers chan struct{} // has an element for each running read
+	lock    fileLock      // guarded by writer
 
 	log        logger.Logger
 	table      string
@@ -78,7 +79,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	if err != nil {
 		return err
 	}
-	md.Properties = withoutTempFiles(settings)
+	md.Properties = withDefaultPragmas(settings)
 	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
 		s.SQLiteStore = opened.(*driver.SQLiteStore)
@@ -87,6 +88,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		err = s.prepare(context.WithoutCancel(ctx))
 		if lacksTable(err) && s.createIndex(ctx) == nil { // the triggers of the index have outlived its tables
 			err = s.prepare(context.WithoutCancel(ctx))
+		}
+		if err == nil {
+			err = s.readBusyTimeout(context.WithoutCancel(ctx))
 		}
 		if err == nil {
 			s.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), s.db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx))
@@ -101,28 +105,6 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		return fmt.Errorf("the directory %s of metadata connectionString does not exist: create it: %w", s.dir, err)
 	}
 	return s.explain(err)
-}
-
-// withoutTempFiles makes SQLite keep temporary data in memory, unless connectionString has a temp_store. In a table with
-// triggers, each statement journals the pages that it changes. Beyond 64 KiB, that journal would need a directory for
-// temporary files, which a container with a read-only root lacks.
-func withoutTempFiles(properties map[string]string) map[string]string {
-	for name, value := range properties {
-		if !sqliteopen.IsConnectionString(name) || value == "" {
-			continue
-		}
-		_, query, hasQuery := strings.Cut(value, "?")
-		options, _ := url.ParseQuery(query) // the driver ignores invalid options too
-		if slices.ContainsFunc(options["_pragma"], func(p string) bool { return strings.Contains(strings.ToLower(p), "temp_store") }) {
-			continue
-		}
-		separator := "?"
-		if hasQuery {
-			separator = "&"
-		}
-		properties[name] = value + separator + "_pragma=temp_store(MEMORY)"
-	}
-	return properties
 }
 
 // Ping returns an error if the database cannot be used.

@@ -46,10 +46,23 @@ func TestTemporaryDataStaysInMemoryByDefault(t *testing.T) {
 	}
 }
 
+func TestCommitsAreSyncedByDefault(t *testing.T) {
+	s := newStore()
+	require.NoError(t, s.Init(t.Context(), properties(filepath.Join(t.TempDir(), "state.db"))))
+	defer s.Close()
+	const extra = 3
+	for pragma, want := range map[string]int{"synchronous": extra, "fullfsync": 1} {
+		var got int
+		require.NoError(t, s.db.QueryRowContext(t.Context(), "PRAGMA "+pragma).Scan(&got))
+		require.Equal(t, want, got, pragma)
+	}
+}
+
 func TestNoDefaultOverridesTheConnectionString(t *testing.T) {
 	for options, tt := range map[string]struct{ pragma, want string }{
 		"_pragma=temp%5Fstore%3D1":        {"temp_store", "1"},
 		"_pragma=synchronous(OFF)":        {"synchronous", "0"},
+		"_pragma=fullfsync(OFF)":          {"fullfsync", "0"},
 		"_sync=NORMAL":                    {"synchronous", "1"},
 		"_busy_timeout=9000":              {"busy_timeout", "9000"},
 		"_timeout=0":                      {"busy_timeout", "0"},

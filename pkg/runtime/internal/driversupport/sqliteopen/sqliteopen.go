@@ -40,7 +40,7 @@ func Init[D Driver[M], M any](ctx context.Context, newDriver func() D, metadata 
 			return driver, nil
 		}
 		_ = driver.Close() // err is the cause
-		if !isLocked(err) {
+		if !IsLocked(err) {
 			return none, err
 		}
 		if pauses.Wait(ctx) != nil {
@@ -49,7 +49,8 @@ func Init[D Driver[M], M any](ctx context.Context, newDriver func() D, metadata 
 	}
 }
 
-func isLocked(err error) bool {
+// IsLocked reports whether an operation has failed because another connection has locked the file.
+func IsLocked(err error) bool {
 	const primaryCode = 0xff // the low byte of an extended result code
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code()&primaryCode == codes.SQLITE_BUSY

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 // ErrNoFile is the error of Read and Update before anything was written.
@@ -81,7 +82,9 @@ func New(ctx context.Context, connectionString string, format Format) (*File, er
 		return nil, err
 	}
 	uri := url.URL{Path: "/" + strings.TrimPrefix(filepath.ToSlash(path), "/")}
-	return open(path, "file:"+uri.EscapedPath()+"?mode=rw&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)", format, lostfiles.Reporter(ctx))
+	// On macOS, only fullfsync empties the drive's cache.
+	const options = "?mode=rw&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)&_pragma=fullfsync(ON)"
+	return open(path, "file:"+uri.EscapedPath()+options, format, lostfiles.Reporter(ctx))
 }
 
 // InMemory returns a new database without a file.
@@ -185,7 +188,7 @@ func (f *File) prepare(ctx context.Context) (err error) {
 // create makes a file that only its owner can read. It never opens one that exists, because closing that would release
 // the locks that other connections of this process have.
 func create(path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)

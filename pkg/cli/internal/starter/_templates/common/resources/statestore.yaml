@@ -7,8 +7,8 @@ spec:
   type: state.sqlite
   version: v1
   metadata:
-  - name: connectionString    # NORMAL makes writes faster. Only a power failure can lose the last ones.
-    value: .dapr/project/statestore.db?_pragma=synchronous(NORMAL)
+  - name: connectionString
+    value: .dapr/project/statestore.db
   - name: busyTimeout         # how long a write waits for that of another app
     value: 10s
   - name: cleanupInterval     # how often expired keys are deleted
