@@ -25,18 +25,19 @@ func mongoDBConcerns(t *testing.T, address string, admin *mongo.Database) {
 	}
 	logFrom(-1)
 	defer logFrom(100)
-	const usual, majority = "map[j:true w:1 wtimeout:5000]", "map[j:true w:majority wtimeout:5000]"
+	const primary, majority = "map[j:true w:1 wtimeout:5000]", "map[j:true w:majority wtimeout:5000]"
 	for i, tt := range []struct {
 		options             string
 		settings            map[string]string
 		write, read, commit string
 	}{
-		{"", nil, usual, "local", "map[w:majority]"},
+		{"", nil, majority, "local", "map[w:majority]"},
+		{"w=1", nil, primary, "local", "map[w:majority]"},
 		{"w=majority", nil, majority, "local", "map[w:majority]"},
 		{"W=1&journal=false&wtimeoutMS=0", nil, "map[j:false w:1]", "local", "map[j:false w:majority]"},
 		{"wtimeoutMS=70000&readConcernLevel=majority", nil, "map[j:true w:majority wtimeout:70000]", "majority", "map[w:majority wtimeout:70000]"},
-		{"w=majority&readConcernLevel=majority", map[string]string{"writeConcern": "1", "readConcern": "local"}, usual, "local", "map[w:majority]"},
-		{"w=0", nil, usual, "local", "map[w:majority]"},
+		{"w=majority&readConcernLevel=majority", map[string]string{"writeConcern": "1", "readConcern": "local"}, primary, "local", "map[w:majority]"},
+		{"w=0", nil, majority, "local", "map[w:majority]"},
 	} {
 		name := fmt.Sprint("concerns", i)
 		s := spec("state.mongodb", "v1", map[string]string{"connectionString": "mongodb://" + address + "/?appName=" + name + "&" + tt.options})

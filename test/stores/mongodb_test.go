@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -36,6 +37,41 @@ func replicaSet(t *testing.T) (string, *mongo.Database) {
 		return admin.RunCommand(t.Context(), bson.M{"hello": 1}).Decode(&hello) == nil && hello.IsWritablePrimary
 	}, time.Minute, 50*time.Millisecond)
 	return address, admin
+}
+
+// A failover would roll back a write that only the primary has.
+func TestMongoDBAcknowledgesOnlyReplicatedWrites(t *testing.T) {
+	t.Parallel()
+	primary, admin := replicaSet(t)
+	secondary := servers.MongoDB(t, "--replSet", "tests", "--setParameter", "enableTestCommands=1")
+	members := bson.A{bson.M{"_id": 0, "host": primary}, bson.M{"_id": 1, "host": secondary, "priority": 0}}
+	eventually.NoError(t, eventually.Limit, func() error {
+		return admin.RunCommand(t.Context(), bson.M{"replSetReconfig": bson.M{"_id": "tests", "version": 2, "members": members}}).Err()
+	})
+	s := spec("state.mongodb", "v1", map[string]string{"host": primary, "params": "replicaSet=tests&wtimeoutMS=500"})
+	eventually.True(t, func() bool { // a new member counts only after its initial sync
+		var status struct{ WriteMajorityCount int }
+		return admin.RunCommand(t.Context(), bson.M{"replSetGetStatus": 1}).Decode(&status) == nil && status.WriteMajorityCount == 2
+	}, "the secondary has joined")
+	c := newClient(t, s)
+	eventually.NoError(t, eventually.Limit, func() error { return c.save(jsonValue("replicated", `1`)) })
+
+	conn, err := mongo.Connect(t.Context(), options.Client().SetHosts([]string{secondary}).SetDirect(true))
+	require.NoError(t, err)
+	defer conn.Disconnect(t.Context())
+	pause := func(mode string) {
+		command := bson.D{{Key: "configureFailPoint", Value: "stopReplProducer"}, {Key: "mode", Value: mode}}
+		require.NoError(t, conn.Database("admin").RunCommand(t.Context(), command).Err())
+	}
+	pause("alwaysOn")
+	defer pause("off")
+	const unreplicated = "waiting for replication timed out"
+	require.ErrorContains(t, c.save(jsonValue("single", `1`)), unreplicated)
+	require.ErrorContains(t, c.Save(t.Context(), "statestore", []state.SaveRequest{jsonValue("a", `1`), jsonValue("b", `1`)}), unreplicated)
+	require.ErrorContains(t, c.Delete(t.Context(), "statestore", state.DeleteRequest{Key: "single"}), unreplicated)
+
+	newClient(t, s).want("replicated", `1`) // a sidecar can still start, and read
+	require.NoError(t, newClient(t, with(s, "writeConcern", "1")).save(jsonValue("single", `2`)))
 }
 
 // Settings of state.mongodb: collectionName, operationTimeout.

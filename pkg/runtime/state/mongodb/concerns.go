@@ -17,10 +17,9 @@ const majority = "majority"
 // concerns returns the concerns outside transactions. Each value comes from the component's setting, or else from the
 // connection string, or else is the default.
 func (c *settings) concerns(given *connstring.ConnString) (*options.CollectionOptions, error) {
-	write := writeconcern.WriteConcern{W: 1, Journal: new(true), WTimeout: timeout}
-	if given.ReadConcernLevel == majority || given.ReadConcernLevel == "snapshot" {
-		write.W = majority // otherwise a read could miss the write before it
-	}
+	// A failover rolls back what only the primary has. The server's own default would not do, because it is 1 before
+	// MongoDB 5.0, and in a replica set with an arbiter.
+	write := writeconcern.WriteConcern{W: majority, Journal: new(true), WTimeout: timeout}
 	if given.WNumber > 0 {
 		write.W = given.WNumber
 	}

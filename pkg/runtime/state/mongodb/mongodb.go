@@ -24,6 +24,7 @@ import (
 	"go.mongodb.org/mongo-driver/mongo"
 	"go.mongodb.org/mongo-driver/mongo/options"
 	"go.mongodb.org/mongo-driver/mongo/readpref"
+	"go.mongodb.org/mongo-driver/mongo/writeconcern"
 	"go.mongodb.org/mongo-driver/x/mongo/driver/connstring"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
@@ -155,12 +156,23 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if s.primary, err = s.collection.Clone(options.Collection().SetReadPreference(readpref.Primary())); err != nil {
 		return err
 	}
-	index := mongo.IndexModel{Keys: bson.M{"_ttl": 1}, Options: options.Index().SetExpireAfterSeconds(0)}
-	if _, err := s.collection.Indexes().CreateOne(ctx, index); err != nil {
+	if err := s.createExpiryIndex(ctx); err != nil {
 		return fmt.Errorf("create the index for expiry: %w", err)
 	}
 	s.risks = serverrisk.Watch(ctx, s.checkExpiry)
 	return nil
+}
+
+// createExpiryIndex does not wait for a majority, so that the store opens for reads while a secondary is down. If a
+// failover rolls the index back, the next start creates it again.
+func (s *store) createExpiryIndex(ctx context.Context) error {
+	collection, err := s.collection.Clone(options.Collection().SetWriteConcern(writeconcern.W1()))
+	if err != nil {
+		return err
+	}
+	index := mongo.IndexModel{Keys: bson.M{"_ttl": 1}, Options: options.Index().SetExpireAfterSeconds(0)}
+	_, err = collection.Indexes().CreateOne(ctx, index)
+	return err
 }
 
 // Features implements state.Store.

@@ -45,7 +45,7 @@ func TestOtherFormsOfTheAddress(t *testing.T) {
 
 // Settings of state.mongodb: writeconcern, readconcern.
 func TestConcerns(t *testing.T) {
-	for written, want := range map[string]any{"": 1, "2": 2, "majority": "majority"} {
+	for written, want := range map[string]any{"": "majority", "1": 1, "2": 2, "majority": "majority"} {
 		concerns, err := settingsOf(t, map[string]string{"writeconcern": written, "readconcern": "majority"}).concerns(new(connstring.ConnString))
 		require.NoError(t, err)
 		require.Equal(t, want, concerns.WriteConcern.W)
