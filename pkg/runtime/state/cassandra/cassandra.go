@@ -145,7 +145,8 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	if seconds != nil { // otherwise the table's default applies
 		statement, values = statement+" USING TTL ?", append(values, max(*seconds, 0))
 	}
-	write := func(q *gocql.Query) error { return withLevel(q, r.Options.Consistency, gocql.Quorum, gocql.Any).Exec() }
+	// The level Any would acknowledge a write that no replica has, and that the coordinator only keeps as a hint.
+	write := func(q *gocql.Query) error { return withLevel(q, r.Options.Consistency, gocql.Quorum, gocql.One).Exec() }
 	return s.query(ctx, write, statement, values...)
 }
 
