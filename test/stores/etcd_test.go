@@ -8,10 +8,12 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	library "github.com/dapr/components-contrib/state/etcd"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -49,6 +51,29 @@ func TestEtcdHasTheFormatOfTheLibrary(t *testing.T) {
 			require.Equal(t, version == "v2", item.Metadata["ttlExpireTime"] != "")
 		})
 	}
+}
+
+// etcd renews all leases when it restarts or elects a leader. The test renews one itself.
+func TestEtcdValuesExpireUnderARenewedLease(t *testing.T) {
+	t.Parallel()
+	address := servers.Etcd(t)
+	direct, err := clientv3.New(clientv3.Config{Endpoints: []string{address}})
+	require.NoError(t, err)
+	defer direct.Close()
+	c := newClient(t, spec("state.etcd", "v2", map[string]string{"endpoints": address}))
+	session := jsonValue("session", `1`)
+	session.Metadata = map[string]string{"ttlInSeconds": "5"}
+	require.NoError(t, c.save(session))
+	leases, err := direct.Leases(t.Context())
+	require.NoError(t, err)
+	for _, lease := range leases.Leases {
+		_, err := direct.KeepAlive(t.Context(), lease.ID)
+		require.NoError(t, err)
+	}
+
+	eventually.True(t, func() bool { return len(c.get("session").Data) == 0 }, "the value expires")
+	session.Concurrency = "first-write"
+	require.NoError(t, c.save(session))
 }
 
 // Settings of state.etcd: maxTxnOps.

@@ -15,11 +15,6 @@ func (b *Block) settingsWithoutEffect(ctx context.Context) (found []symptom.Symp
 			continue
 		}
 		s, where := open.Component, " in the state store "+name
-		if s.IgnoredTTL.Load() {
-			found = append(found, diagnostics.Setting("ttlInSeconds"+where,
-				"values were saved with it, but the store lacks the capability TTL, so they do not expire. "+
-					"Use a store with that capability, which DynamoDB has with the setting ttlAttributeName, or let the app delete the values"))
-		}
 		if reviewer := s.Can.SettingsReviewer; reviewer != nil {
 			for feature, why := range reviewer.SettingsWithoutEffect(ctx, s.ForActors) {
 				found = append(found, diagnostics.Setting(feature+where, "%s", why))

@@ -176,7 +176,7 @@ func (b *Block) transactAndPublish(ctx context.Context, s *storeComponent, opera
 	create := Operation{Type: string(contrib.OperationUpsert), SaveRequest: createMarker(&a, store.MarkerSaved)}
 	if err := s.Transact(ctx, append(operations, create), metadata); err != nil {
 		// Refusing the transaction now saves its events from waiting for outboxLimit. If this write fails, they wait.
-		_ = s.Save(context.WithoutCancel(ctx), []SaveRequest{createMarker(&a, store.MarkerRefused)})
+		_ = s.refuse(context.WithoutCancel(ctx), &a)
 		return err
 	}
 	return nil
@@ -195,11 +195,26 @@ func delayOption(metadata map[string]string, events []map[string]any) string {
 }
 
 func createMarker(a *announcement, value string) SaveRequest {
-	r := SaveRequest{Key: a.marker(), Value: []byte(value), JSON: true, Condition: Condition{Concurrency: contrib.FirstWrite, Metadata: a.partition()}}
-	if value == store.MarkerRefused {
-		r.Metadata["ttlInSeconds"] = refusedTTL
+	return SaveRequest{Key: a.marker(), Value: []byte(value), JSON: true, Condition: Condition{Concurrency: contrib.FirstWrite, Metadata: a.partition()}}
+}
+
+// refuse creates the marker that keeps a transaction from succeeding. In a store without expiry, that marker stays.
+func (s *storeComponent) refuse(ctx context.Context, a *announcement) error {
+	marker := createMarker(a, store.MarkerRefused)
+	if s.Can.Has(contrib.FeatureTTL) {
+		marker.Metadata[store.TTLKey] = refusedTTL
 	}
-	return r
+	return s.Save(ctx, []SaveRequest{marker})
+}
+
+// refuse refuses a transaction in the store that its announcement names.
+func (b *Block) refuse(ctx context.Context, a *announcement) error {
+	open, err := b.open(a.Store)
+	if err != nil {
+		return err
+	}
+	defer open.Release()
+	return open.Component.refuse(ctx, a)
 }
 
 // projection is the metadata of an operation that saves nothing. Its value is published instead of
@@ -333,7 +348,7 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 			return "", nil
 		}
 		if time.Now().After(limit) {
-			err := b.Save(ctx, a.Store, []SaveRequest{createMarker(a, store.MarkerRefused)})
+			err := b.refuse(ctx, a)
 			if err == nil {
 				return store.MarkerRefused, nil
 			}

@@ -101,6 +101,7 @@ func (b *Block) Transact(ctx context.Context, storeName string, operations []Ope
 		return err
 	}
 	defer open.Release()
+	operations = store.InheritTTL(operations, metadata)
 	if open.Component.outbox != nil {
 		return b.transactAndPublish(ctx, open.Component, operations, metadata)
 	}

@@ -61,7 +61,7 @@ func open(t *testing.T, metadata map[string]string, features ...state.Feature) (
 
 func openForActors(t *testing.T) (*fenced.Store, *driver) {
 	t.Helper()
-	return open(t, map[string]string{"actorStateStore": "true", "keyPrefix": "other"}, state.FeatureETag, state.FeatureTransactional)
+	return open(t, map[string]string{"actorStateStore": "true", "keyPrefix": "other"}, state.FeatureETag, state.FeatureTransactional, state.FeatureTTL)
 }
 
 func placed() error { return nil }

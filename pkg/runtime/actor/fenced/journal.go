@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/dapr/components-contrib/state/utils"
 
@@ -28,6 +30,8 @@ const (
 type journal struct {
 	Version    uint32   `json:"version"`
 	Operations []change `json:"operations"`
+	// Written is when the times to live of the operations have begun. Journals of earlier releases lack it.
+	Written time.Time `json:"written,omitzero"`
 }
 
 // change is an operation in a journal. Keys and values can have any bytes.
@@ -50,7 +54,7 @@ func journalOf(store state.ActorStore, actorType, id string) string {
 
 // encodeJournal refuses what the store would refuse, because every later activation would fail on it.
 func encodeJournal(operations []state.Operation) ([]byte, error) {
-	j := journal{Version: journalVersion, Operations: make([]change, len(operations))}
+	j := journal{Version: journalVersion, Operations: make([]change, len(operations)), Written: time.Now().UTC()}
 	for i := range operations {
 		o := &operations[i]
 		if o.ETag != "" || o.Concurrency != "" {
@@ -89,8 +93,26 @@ func (s *Store) readJournal(ctx context.Context, actorType, id string, o owner) 
 		operations[i] = state.Operation{Type: c.Type, SaveRequest: state.SaveRequest{
 			Key: string(c.Key), Value: c.Value, JSON: c.JSON, ContentType: c.ContentType, Condition: state.Condition{Metadata: c.Metadata},
 		}}
+		if !j.Written.IsZero() {
+			age(&operations[i], time.Since(j.Written))
+		}
 	}
 	return operations, nil
+}
+
+// age subtracts the time that an operation has spent in a journal from its time to live. If none is left, the operation
+// becomes a delete.
+func age(o *state.Operation, spent time.Duration) {
+	ttl, _ := utils.ParseTTL(o.Metadata) // encodeJournal has checked it
+	if ttl == nil || *ttl <= 0 {
+		return
+	}
+	left := *ttl - int(max(spent, 0)/time.Second)
+	if left <= 0 {
+		*o = state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: o.Key}}
+		return
+	}
+	o.Metadata[utils.MetadataTTLKey] = strconv.Itoa(left)
 }
 
 // commitJournal executes a transaction of several parts. s must be locked, and own the actor.

@@ -185,10 +185,22 @@ func (s *Store) decode(ctx context.Context, r *state.GetRequest, found []*mvccpb
 	}
 	response := &state.GetResponse{Data: value.GetData(), ETag: &etag}
 	if ttl := value.GetTtl().AsDuration(); ttl > 0 { // the library's driver writes 0 for none
-		expires := value.GetTs().AsTime().Add(ttl).Format(time.RFC3339)
-		response.Metadata = map[string]string{state.GetRespMetaKeyTTLExpireTime: expires}
+		expires := value.GetTs().AsTime().Add(ttl)
+		if !time.Now().Before(expires) {
+			s.removeExpired(ctx, kv)
+			return &state.GetResponse{}, nil
+		}
+		response.Metadata = map[string]string{state.GetRespMetaKeyTTLExpireTime: expires.Format(time.RFC3339)}
 	}
 	return response, nil
+}
+
+// removeExpired deletes a value that has outlived its time to live, so that a first-write finds the key free. Values do
+// that because etcd renews all leases when it restarts or elects a leader.
+func (s *Store) removeExpired(ctx context.Context, kv *mvccpb.KeyValue) {
+	key := string(kv.Key)
+	unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", kv.ModRevision)
+	_, _ = s.client.Txn(ctx).If(unchanged).Then(clientv3.OpDelete(key)).Commit() // otherwise the lease deletes it later
 }
 
 // Set implements state.Store.

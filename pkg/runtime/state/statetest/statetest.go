@@ -59,7 +59,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	if s.has(TTL) {
 		t.Run("time to live", s.timeToLive)
 	}
-	t.Run("a time to live works or is reported", s.ignoredTTL)
+	t.Run("a time to live works or is refused", s.refusedTTL)
 	t.Run("bulk", s.bulk)
 	if s.has(Transactions) {
 		t.Run("transactions", s.transactions)

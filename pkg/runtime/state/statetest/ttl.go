@@ -3,15 +3,11 @@ package statetest
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -34,7 +30,10 @@ func (s *suite) saveExpiring(t *testing.T, prefix, seconds string) []string {
 	noError(t, s.block.Transact(t.Context(), s.store, []state.Operation{
 		upsert(prefix+"transaction", value, ttl(seconds)), upsert(prefix+"beside-one", `1`, state.Condition{}),
 	}, nil))
-	return append(keys, prefix+"transaction")
+	noError(t, s.block.Transact(t.Context(), s.store, []state.Operation{
+		upsert(prefix+"inherited", value, state.Condition{}), upsert(prefix+"own-wins", `1`, ttl("-1")),
+	}, ttl(seconds).Metadata))
+	return append(keys, prefix+"transaction", prefix+"inherited")
 }
 
 func (s *suite) timeToLive(t *testing.T) {
@@ -89,6 +88,7 @@ func (s *suite) timeToLive(t *testing.T) {
 	expiring := s.saveExpiring(t, "ttl-", "3")
 	if s.has(Transactions) {
 		kept["beside-one"] = nil
+		kept["own-wins"] = nil
 	}
 	etag := s.get(t, "ttl-created").ETag
 
@@ -126,21 +126,22 @@ func (s *suite) timeToLive(t *testing.T) {
 	})
 }
 
-// ignoredTTL checks that a store without expiry has a symptom once a value should expire, and no sooner.
-func (s *suite) ignoredTTL(t *testing.T) {
-	for seconds, expires := range map[string]bool{"-1": false, "3600": true} {
-		rules := Patient(t)
-		rules.Symptoms = diagnostics.New(telemetry.Discard())
-		own := *s
-		own.block = state.New(state.Options{AppID: "app", Namespace: "ns", Rules: rules, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
-		own.open(t, s.spec)
-		noError(t, own.trySave(t, "ttl-reported", `1`, ttl(seconds)))
-		noError(t, own.tryDelete(t, "ttl-reported", state.Condition{}))
-		reported := slices.ContainsFunc(rules.Symptoms.Report(t.Context()).Symptoms, func(one symptom.Symptom) bool {
-			return one.Kind == symptom.Setting && strings.HasPrefix(one.Name, "ttlInSeconds ")
-		})
-		if want := expires && !slices.Contains(own.block.Components().Capabilities(s.store), TTL); reported != want {
-			t.Errorf("with ttlInSeconds %s, the symptom is reported: %t, want %t", seconds, reported, want)
-		}
+// refusedTTL checks that a store without expiry saves nothing of a request with a time to live, and takes all others.
+func (s *suite) refusedTTL(t *testing.T) {
+	for _, never := range []string{"0", "-1"} {
+		noError(t, s.trySave(t, "ttl-never", `1`, ttl(never)))
 	}
+	noError(t, s.tryDelete(t, "ttl-never", ttl("3600"))) // some SDKs give all requests the same metadata
+	if slices.Contains(s.block.Components().Capabilities(s.store), TTL) {
+		return
+	}
+	beside := upsert("ttl-beside-refused", `1`, state.Condition{})
+	expiring := upsert("ttl-refused", `1`, ttl("3600"))
+	wantStatus(t, s.block.Save(t.Context(), s.store, []state.SaveRequest{beside.SaveRequest, expiring.SaveRequest}), http.StatusBadRequest)
+	if s.has(Transactions) {
+		wantStatus(t, s.block.Transact(t.Context(), s.store, []state.Operation{beside, expiring}, nil), http.StatusBadRequest)
+		wantStatus(t, s.block.Transact(t.Context(), s.store, []state.Operation{beside}, expiring.Metadata), http.StatusBadRequest)
+	}
+	wantMissing(t, s.get(t, beside.Key))
+	wantMissing(t, s.get(t, expiring.Key))
 }

@@ -125,6 +125,14 @@ func NoTransactions(store string) *apierror.Error {
 	return e
 }
 
+// NoTTL says that a write has a time to live, which the driver does not support.
+func NoTTL(store string) *apierror.Error {
+	return apierror.New(CodeNotSupported, http.StatusBadRequest, codes.InvalidArgument,
+		"state store %s lacks the capability TTL, so the value would never expire, and nothing was saved: save it without ttlInSeconds, "+
+			"or use a store with that capability. DynamoDB has it with the setting ttlAttributeName, and a pluggable store if its features list TTL",
+		store).WithResource("state", store, "", "")
+}
+
 // NoQueries says that the driver does not support queries.
 func NoQueries(store string) *apierror.Error {
 	return About(store, reasonNoQueries, apierror.New(CodeNotSupported, http.StatusInternalServerError, codes.Internal,

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync/atomic"
 
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/state"
@@ -41,16 +40,13 @@ type Store struct {
 	ForActors bool // the component has actorStateStore
 	Shared    bool // other apps can have the same keys
 	nested    bool // the app's keys may contain the separator
-
-	// IgnoredTTL says that a value was saved with a time to live, which the driver does not support. The copies of a store share it.
-	IgnoredTTL *atomic.Bool
 }
 
 // New reads the settings for keys and encryption, and logs those that have no effect. All calls of the driver go
 // through target. Call Connect next.
 func New(spec component.Spec, appID, namespace string, target *outbound.Target, log *slog.Logger) (s *Store, err error) {
-	s = &Store{AppID: appID, Namespace: namespace, Name: spec.Name, Kind: spec.Type, Target: target, IgnoredTTL: new(atomic.Bool)}
-	_, s.Expires = spec.Property("ttlInSeconds")
+	s = &Store{AppID: appID, Namespace: namespace, Name: spec.Name, Kind: spec.Type, Target: target}
+	_, s.Expires = spec.Property(TTLKey)
 	s.Volatile = strings.EqualFold(spec.Type, "state.in-memory")
 	forActors, _ := spec.Property("actorStateStore")
 	s.ForActors = kitstrings.IsTruthy(forActors)

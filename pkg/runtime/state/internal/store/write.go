@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
-	"strconv"
 	"sync/atomic"
 
 	contrib "github.com/dapr/components-contrib/state"
@@ -68,6 +66,9 @@ func (s *Store) Save(ctx context.Context, requests []SaveRequest) error {
 		if err != nil {
 			return err
 		}
+		if err := s.checkTTL(requests[i].Metadata); err != nil {
+			return err
+		}
 		if sets[i], err = s.setRequest(key, &requests[i]); err != nil {
 			return stateerr.Save(s.Name, err)
 		}
@@ -112,6 +113,9 @@ func (s *Store) Transact(ctx context.Context, operations []Operation, metadata m
 		}
 		switch contrib.OperationType(o.Type) {
 		case contrib.OperationUpsert:
+			if err := s.checkTTL(o.Metadata); err != nil {
+				return err
+			}
 			steps[i], err = s.setRequest(key, &o.SaveRequest)
 		case contrib.OperationDelete:
 			steps[i], err = DriverDelete(key, &o.Condition)
@@ -184,25 +188,6 @@ func (s *Store) setRequest(key string, r *SaveRequest) (contrib.SetRequest, erro
 	return set, contrib.CheckRequestOptions(set.Options) // some drivers do not check them
 }
 
-// lifetime removes a ttlInSeconds of 0 or -1, which mean that the value never expires: several drivers would delete it
-// at once. To override a default of the component or of the database, it leaves -1.
-func (s *Store) lifetime(metadata map[string]string) map[string]string {
-	const name = "ttlInSeconds"
-	if metadata[name] == "" {
-		return metadata
-	}
-	if seconds, err := strconv.Atoi(metadata[name]); err != nil || seconds > 0 || seconds < -1 {
-		s.noteTTL()
-		return metadata
-	}
-	rest := maps.Clone(metadata)
-	delete(rest, name)
-	if s.Can.HasDefaultTTL || s.Expires {
-		rest[name] = "-1"
-	}
-	return rest
-}
-
 // DriverDelete returns the driver's request to delete a whole key. It fails if an option is invalid.
 func DriverDelete(key string, c *Condition) (contrib.DeleteRequest, error) {
 	r := contrib.DeleteRequest{
@@ -273,11 +258,4 @@ func (s *Store) explain(ctx context.Context, unsaved []contrib.SetRequest, err e
 		}
 	}
 	return err
-}
-
-// noteTTL is called for each write that sets a time to live. A store without expiry accepts that write, as in Dapr.
-func (s *Store) noteTTL() {
-	if !s.Can.Has(contrib.FeatureTTL) {
-		s.IgnoredTTL.Store(true)
-	}
 }
