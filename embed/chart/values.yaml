@@ -177,8 +177,9 @@ grafanaDashboards:
 
 # Scheduled exports of the scheduler's jobs and reminders, to a volume of their own. They need mTLS.
 schedulerBackup:
-  # Runs the Deployment dapr-scheduler-backup. Its volume claim outlives it.
-  enabled: false
+  # Runs the Deployment dapr-scheduler-backup. Its volume claim outlives it. With auto, it runs if the scheduler's
+  # volumes have the only copy of the jobs, and mTLS is on.
+  enabled: auto
   # Six cron fields in UTC that begin with the second, a name such as @daily, or "@every 30m".
   schedule: "@hourly"
   # The number of backups to keep. If the scheduler loses its data, the last backup from before the loss is
@@ -186,7 +187,7 @@ schedulerBackup:
   keep: 48
   # The size of the claim. It must hold two backups more than "keep". It can grow, but not shrink.
   storageSize: 8Gi
-  # The class of the claim. Empty means the cluster's default StorageClass.
+  # The class of the claim. Empty means the cluster's default StorageClass or, with enabled: auto, the scheduler's class.
   storageClassName: ""
   # The name of a volume claim of your own, which is used in place of a new one.
   existingClaim: ""

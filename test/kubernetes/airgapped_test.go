@@ -40,7 +40,7 @@ func TestAirGapped(t *testing.T) {
 
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--image-registry", mirror)
 	used := c.kubectl(t, "get", "pods", "-n", controlPlane, "-o", "jsonpath={range .items[*].spec.containers[*]}{.image}{\"\\n\"}{end}")
-	require.Len(t, strings.Split(used, "\n"), 5)
+	require.Len(t, strings.Split(used, "\n"), 6, "five services and the backup")
 	for image := range strings.SplitSeq(used, "\n") {
 		require.True(t, strings.HasPrefix(image, mirror+"/dapr:"), image)
 		require.NotEqual(t, mirror+"/dapr:edge", image, "a node may have any build under this name")

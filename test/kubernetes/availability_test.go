@@ -109,13 +109,18 @@ func oneNode(t *testing.T, c cluster) {
 	c.removeImages(t, "/dapr:"+previousVersion)
 }
 
-// threeReady returns an error unless every service has three ready pods.
+// threeReady returns an error unless every service has three ready pods, and the backup has its one.
 func (c cluster) threeReady(t *testing.T) error {
 	t.Helper()
 	const ready = `jsonpath={range .items[*]}{.metadata.name} {.status.readyReplicas}{"\n"}{end}`
 	out := c.kubectl(t, "get", "deployments,statefulsets", "-n", controlPlane, "-o", ready)
 	for line := range strings.Lines(out) {
-		if _, n, _ := strings.Cut(strings.TrimSpace(line), " "); n != "3" {
+		name, n, _ := strings.Cut(strings.TrimSpace(line), " ")
+		want := "3"
+		if name == schedulerBackup {
+			want = "1"
+		}
+		if n != want {
 			return fmt.Errorf("not ready: %s", out)
 		}
 	}

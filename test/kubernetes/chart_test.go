@@ -102,7 +102,7 @@ func asManifests(t *testing.T, c cluster) {
 	c.kubectl(t, "apply", "--server-side", "-f", all)
 	for _, workload := range []string{
 		"deployment/dapr-operator", "deployment/dapr-sentry", "deployment/dapr-sidecar-injector", "statefulset/dapr-placement-server",
-		"statefulset/" + scheduler,
+		"statefulset/" + scheduler, "deployment/" + schedulerBackup,
 	} {
 		c.kubectl(t, "rollout", "status", workload, "-n", controlPlane, "--timeout=90s")
 	}

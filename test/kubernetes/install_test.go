@@ -163,7 +163,7 @@ func highAvailability(t *testing.T, c cluster) {
 	for _, s := range c.services(t) {
 		require.Equal(t, "True", s.Healthy, s.Name)
 	}
-	require.Equal(t, "3 3 3", c.kubectl(t, "get", "deployments", "-n", otherNamespace, "-o", "jsonpath={.items[*].status.readyReplicas}"))
+	require.Equal(t, "3 1 3 3", c.kubectl(t, "get", "deployments", "-n", otherNamespace, "-o", "jsonpath={.items[*].status.readyReplicas}"), "the second is the backup")
 	require.Equal(t, "3 3", c.kubectl(t, "get", "statefulsets", "-n", otherNamespace, "-o", "jsonpath={.items[*].status.readyReplicas}"))
 	require.Contains(t, c.kubectl(t, "get", "deployment", "dapr-operator", "-n", otherNamespace, "-o", "yaml"), "--log-as-json=true", "earlier values are kept")
 	c.policiesAllowAllConnections(t, otherNamespace, "dapr-placement-server > dapr-placement-server:raft", scheduler+" > "+scheduler+":etcd-peer")

@@ -60,7 +60,7 @@ func installFakeDapr(t *testing.T, c cluster) {
 	}
 	const ours = "../../embed/chart"
 	_, tag, _ := strings.Cut(c.runtimeImage(t), "/dapr:")
-	objects, err := cli.DecodeObjects([]byte(helm("template", "dapr", ours, "--set-string", "global.tag="+tag)))
+	objects, err := cli.DecodeObjects([]byte(helm("template", "dapr", ours, "--set", "schedulerBackup.enabled=false", "--set-string", "global.tag="+tag)))
 	require.NoError(t, err)
 	var kept []*unstructured.Unstructured
 	for _, o := range objects {

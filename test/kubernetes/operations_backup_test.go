@@ -18,6 +18,9 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
+// schedulerBackup is the name of the backup's Deployment and claim.
+const schedulerBackup = "dapr-scheduler-backup"
+
 // forProduction are the flags that turn on the backup, the NetworkPolicies and the objects for Prometheus.
 var forProduction = []string{
 	"--set", "networkPolicy.enabled=true,podMonitor.enabled=true,alerts.enabled=true",
@@ -26,7 +29,7 @@ var forProduction = []string{
 
 // backupCommand returns the arguments of kubectl for a command of the backup, as docs/guide/production.md has them.
 func backupCommand(args ...string) []string {
-	return append([]string{"exec", "-n", controlPlane, "deployment/dapr-scheduler-backup", "--", "/scheduler", "backup"}, args...)
+	return append([]string{"exec", "-n", controlPlane, "deployment/" + schedulerBackup, "--", "/scheduler", "backup"}, args...)
 }
 
 // savedBackup has a backup outside the cluster.

@@ -49,14 +49,14 @@ const (
 	totalLimit = 100_000
 )
 
-// idleMemory measures the resident memory of the control plane.
+// idleMemory measures the resident memory of the control plane's five services.
 func idleMemory(t *testing.T, c cluster) {
 	var figures string
 	// Memory needed at the start is released after a while.
 	eventually.NoError(t, time.Minute, func() error {
 		own, total := 0, 0
 		figures = ""
-		for _, p := range c.podsIn(t, controlPlane, "app.kubernetes.io/part-of=dapr") {
+		for _, p := range c.podsIn(t, controlPlane, "app.kubernetes.io/part-of=dapr,app!="+schedulerBackup) {
 			for pid, name := range c.processes(t, p) {
 				anonymous, share := memory(t, pid, "Anonymous"), memory(t, pid, "Pss")
 				own, total = own+anonymous, total+share

@@ -128,6 +128,7 @@ func initialise(t *testing.T, c cluster) {
 	require.Contains(t, out, "Making the jump to hyperspace...")
 	require.Regexp(t, "Using the namespace "+controlPlane+", because .*"+denial, out)
 	require.Contains(t, out, "installed in the namespace "+controlPlane+". To check it: dapr status -k")
+	require.Equal(t, "1", c.kubectl(t, "get", "deployment", schedulerBackup, "-n", controlPlane, "-o", "jsonpath={.status.readyReplicas}"))
 }
 
 type serviceStatus struct{ Name, Namespace, Healthy, Status, Version string }

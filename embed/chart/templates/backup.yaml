@@ -25,6 +25,7 @@ metadata:
 # The backup does not use the API server.
 automountServiceAccountToken: false
 {{- if not $backup.existingClaim }}
+{{- $inherited := include "dapr.backup.inheritedClass" . }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -38,9 +39,12 @@ metadata:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
+    {{- with $inherited }}
+    dapr.io/inherited-storage-class: {{ . | quote }}
+    {{- end }}
 spec:
   accessModes: [ReadWriteOnce]
-  {{- with $backup.storageClassName }}
+  {{- with $backup.storageClassName | default $inherited }}
   storageClassName: {{ . | quote }}
   {{- end }}
   resources:

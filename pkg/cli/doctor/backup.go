@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	backupService = "dapr-scheduler-backup"
+	backupService = kubernetes.SchedulerBackup
 	// backupGrace is how long a backup may be overdue, as in the alert.
 	backupGrace = 45 * time.Minute
 	// maxMetrics is how many bytes of a page of metrics are read.

@@ -36,6 +36,7 @@ type workload struct {
 	Spec             struct {
 		Replicas             any
 		Selector             any
+		Strategy             any
 		ServiceName          string
 		PodManagementPolicy  string
 		VolumeClaimTemplates any
@@ -63,7 +64,7 @@ func TestAllPodsPassTheRestrictedProfile(t *testing.T) {
 		for name, set := range decode[workload](t, manifest, "StatefulSet") {
 			pods[name] = set
 		}
-		require.Len(t, pods, len(services), setting)
+		require.Len(t, pods, len(services)+1, "%s: the services and the backup", setting)
 		for name, w := range pods {
 			t.Run(setting+"/"+name, func(t *testing.T) { checkRestricted(t, w.Spec.Template.Spec) })
 		}

@@ -122,3 +122,49 @@ func TestSchedulerValuesFromAFile(t *testing.T) {
 		"dapr_scheduler.ha has no effect: there is no such value",
 	}, r.Warnings())
 }
+
+func TestTheOnlyCopyOfTheJobsHasABackup(t *testing.T) {
+	const database = "dapr_scheduler.postgresql.secretName=db"
+	c := loadChart(t)
+	for changes, want := range map[string]bool{
+		"":                                                 true,
+		"global.ha.enabled=true":                           true,
+		"schedulerBackup.enabled=false":                    false,
+		"global.scheduler.enabled=false":                   false,
+		"global.scheduler.awaitsStorage=true":              false,
+		"global.mtls.enabled=false":                        false,
+		database:                                           false,
+		database + " schedulerBackup.enabled=true":         true,
+		database + " dapr_scheduler.moveJobsTo=etcd":       true,
+		database + " dapr_scheduler.moveJobsTo=postgresql": false,
+		"dapr_scheduler.cluster.inMemoryStorage=true":      false,
+		"dapr_scheduler.etcdEmbed=false dapr_scheduler.etcdClientEndpoints={etcd:2379}": false,
+	} {
+		require.Equal(t, want, strings.Contains(render(t, c, strings.Fields(changes)...), "command: [/scheduler, backup]"), changes)
+	}
+	_, notes := schedulerBeside(t, "", nil, "global.mtls.enabled=false")
+	require.Contains(t, notes, "its backup needs mutual TLS")
+}
+
+// Kubernetes rejects any change of a claim's class.
+func TestTheClassOfTheBackup(t *testing.T) {
+	const (
+		fast     = "dapr_scheduler.cluster.storageClassName=fast"
+		existing = "{kind: PersistentVolumeClaim, metadata: {name: dapr-scheduler-backup, annotations: {%s}}, spec: {storageClassName: old}}"
+	)
+	for _, tt := range []struct{ objects, changes, want string }{
+		{"", "", ""},
+		{"", fast, `"fast"`},
+		{"", fast + " schedulerBackup.storageClassName=cheap", `"cheap"`},
+		{"", fast + " schedulerBackup.enabled=true", ""},
+		{fmt.Sprintf(existing, ""), fast, ""},
+		{fmt.Sprintf(existing, "dapr.io/inherited-storage-class: old"), fast, `"old"`},
+		{fmt.Sprintf(existing, "dapr.io/inherited-storage-class: old"), "schedulerBackup.enabled=true", `"old"`},
+	} {
+		files, err := renderBeside(t, tt.objects, nil, strings.Fields(tt.changes)...)
+		require.NoError(t, err)
+		_, rest, _ := strings.Cut(files["dapr/templates/backup.yaml"], "storageClassName: ")
+		class, _, _ := strings.Cut(rest, "\n")
+		require.Equal(t, tt.want, class, tt)
+	}
+}

@@ -54,9 +54,7 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 	if err != nil {
 		return err
 	}
-	if volumes.lacking != "" {
-		request.Values.Put(true, awaitsStorage...)
-	}
+	volumes.leaveOut(request.Values)
 	definitions, err := c.definitions()
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func TestUpgradeBetweenBuildsFromSource(t *testing.T) {
 
 	f.fromSource(t, newBuild, newCommit, newBuild, oldCommit)
 	p := f.plan(t, set())
-	require.Len(t, p.Images, 6, "five services and the sidecars")
+	require.Len(t, p.Images, 7, "five services, the backup and the sidecars")
 	require.Contains(t, p.Images, ImageChange{sidecars, sourceImage + oldBuild, sourceImage + newBuild})
 	require.ErrorContains(t, f.Upgrade(t.Context(), p, f.cluster), stale+sourceImage+newBuild)
 	require.Equal(t, []string{"Upgrade", "Rollback to 1"}, f.helm.Calls)

@@ -50,12 +50,13 @@ func (c *ControlPlane) PlanReplacement(ctx context.Context, o InstallOptions) (*
 	if r.images, err = c.checkImages(ctx, r.request, next); err != nil {
 		return nil, err
 	}
-	if r.images.confined {
+	changed := r.volumes.leaveOut(r.request.Values)
+	if changed || r.images.confined {
 		if next, err = r.runner.PlanUpgrade(ctx, r.request); err != nil {
 			return nil, err
 		}
 	}
-	r.Warnings = slices.Concat(next.Warnings(), r.images.warnings)
+	r.Warnings = slices.Concat(next.Warnings(), r.volumes.warnings(), r.images.warnings)
 	if r.Objects, err = kubernetes.DecodeObjects([]byte(next.Manifest)); err != nil {
 		return nil, fmt.Errorf("rendered chart: %w", err)
 	}

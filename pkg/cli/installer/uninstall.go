@@ -25,7 +25,7 @@ type UninstallOptions struct {
 	// Namespace is "" for that of the cluster's only control plane.
 	Namespace string
 	// All also removes the CustomResourceDefinitions with all objects of their kinds,
-	// the scheduler's volumes, and the namespace if the installation created it and it has no pods.
+	// the volumes of the scheduler and its backup, and the namespace if the installation created it and it has no pods.
 	All bool
 	// Dev also removes the sample resources.
 	Dev     bool
@@ -43,6 +43,8 @@ type UninstallPlan struct {
 	CRDs []kubernetes.InstalledCRD
 	// Claims are the volume claims with the scheduler's jobs. Only the option All deletes them.
 	Claims []string
+	// BackupClaim is the volume claim with the backups of those jobs, or "". Only the option All deletes it.
+	BackupClaim string
 
 	options UninstallOptions
 	runner  helm.Runner
@@ -214,7 +216,10 @@ func (c *ControlPlane) Uninstall(ctx context.Context, r *UninstallPlan, report R
 			report.Info("The certificate authority stays in the Secret dapr-trust-bundle of the namespace %s, so that running sidecars trust the next installation. Delete it with --all", r.Namespace)
 		}
 	}
-	if err := c.removeClaims(ctx, r, report); err != nil || !r.options.All {
+	if err := c.removeClaims(ctx, r, report); err != nil {
+		return err
+	}
+	if err := c.removeBackups(ctx, r, report); err != nil || !r.options.All {
 		return err
 	}
 	if err := c.removeCRDs(ctx, r, report); err != nil {

@@ -19,6 +19,7 @@ import (
 // documented there.
 type Storage interface {
 	JobClaims(ctx context.Context, namespace string) ([]kubernetes.Claim, error)
+	BackupClaim(ctx context.Context, namespace string) (*kubernetes.Claim, error)
 	DeleteClaim(ctx context.Context, namespace, name string) error
 	WhyNoVolumes(ctx context.Context, class string, count int) (string, error)
 }
@@ -43,6 +44,21 @@ type volumes struct {
 	before    []kubernetes.Claim
 	// lacking is why the scheduler would get no volumes, or "".
 	lacking string
+	// backupLacking is why the backup that the chart adds by default would get no volume, or "".
+	backupLacking string
+}
+
+// claims returns those of the scheduler and of its backup.
+func (v volumes) claims(ctx context.Context) ([]kubernetes.Claim, error) {
+	claims, err := v.storage.JobClaims(ctx, v.namespace)
+	if err != nil {
+		return nil, err
+	}
+	backup, err := v.storage.BackupClaim(ctx, v.namespace)
+	if backup != nil {
+		claims = append(claims, *backup)
+	}
+	return claims, err
 }
 
 // schedulerOf returns the scheduler's StatefulSet, or nil when the release has none.
@@ -64,25 +80,30 @@ func hasVolumes(set *appsv1.StatefulSet) bool {
 	return set != nil && len(set.Spec.VolumeClaimTemplates) > 0
 }
 
-// checkVolumes finds out whether the scheduler of a rendered release would get its volumes. It
-// returns the zero value if the release needs none, or if the user lacks the permissions to check.
+// checkVolumes finds out whether the scheduler of a rendered release, and its backup, would get their volumes. It
+// returns the zero value if the scheduler needs none, or if the user lacks the permissions to check.
 func (c *ControlPlane) checkVolumes(ctx context.Context, namespace string, r *helm.Release) (volumes, error) {
 	set, err := schedulerOf(r)
 	if err != nil || c.Storage == nil || !hasVolumes(set) {
 		return volumes{}, err
 	}
 	v := volumes{storage: c.Storage, namespace: namespace}
-	if v.before, err = c.Storage.JobClaims(ctx, namespace); err != nil {
+	if v.before, err = v.claims(ctx); err != nil {
 		return volumes{}, unlessForbidden(err)
-	}
-	if slices.ContainsFunc(v.before, func(claim kubernetes.Claim) bool { return claim.Bound }) {
-		return v, nil
 	}
 	var class string
 	if name := set.Spec.VolumeClaimTemplates[0].Spec.StorageClassName; name != nil {
 		class = *name
 	}
-	v.lacking, err = c.Storage.WhyNoVolumes(ctx, class, kubernetes.SchedulerMembers(set))
+	newClaims := make(map[string]int) // by their class
+	hasJobs := slices.ContainsFunc(v.before, func(claim kubernetes.Claim) bool { return claim.Bound && !isBackup(claim) })
+	if !hasJobs {
+		newClaims[class] = kubernetes.SchedulerMembers(set)
+		if v.lacking, err = c.Storage.WhyNoVolumes(ctx, class, newClaims[class]); err != nil || v.lacking != "" {
+			return v, unlessForbidden(err)
+		}
+	}
+	v.backupLacking, err = v.whyNoBackup(ctx, r, newClaims)
 	return v, unlessForbidden(err)
 }
 
@@ -93,8 +114,25 @@ func unlessForbidden(err error) error {
 	return err
 }
 
-// warnings tells the user that the scheduler is left out, if it is.
+// leaveOut changes the values of a release, so that it lacks what would get no volume. It reports whether it has.
+func (v volumes) leaveOut(values helm.Values) bool {
+	switch {
+	case v.lacking != "":
+		values.Put(true, awaitsStorage...)
+	case v.backupLacking != "":
+		values.Put(false, backupEnabled...)
+	default:
+		return false
+	}
+	return true
+}
+
+// warnings tells the user what leaveOut leaves out.
 func (v volumes) warnings() []string {
+	if v.backupLacking != "" {
+		return []string{"The scheduler's backup is turned off, so the jobs have only one copy: it needs a volume, and " + v.backupLacking +
+			". To add it, run \"dapr upgrade -k --set schedulerBackup.enabled=true\" with " + backupStorageChoices}
+	}
 	if v.lacking == "" {
 		return nil
 	}
@@ -112,9 +150,13 @@ func (v volumes) explain(ctx context.Context, failure error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
-	claims, _ := v.storage.JobClaims(ctx, v.namespace) // the failure matters more
+	claims, _ := v.claims(ctx) // the failure matters more
 	for _, claim := range claims {
-		if !claim.Bound {
+		switch {
+		case claim.Bound:
+		case isBackup(claim):
+			return fmt.Errorf("%w\nThe backup's claim %s got no volume. Use %s, or --set schedulerBackup.enabled=false to do without", failure, claim.Name, backupStorageChoices)
+		default:
 			return fmt.Errorf("%w\nThe scheduler's claim %s got no volume. If its StorageClass is the cause, use %s", failure, claim.Name, StorageChoices)
 		}
 	}
@@ -128,7 +170,7 @@ func (v volumes) deleteNew(ctx context.Context, keepBound bool) error {
 	if v.storage == nil {
 		return nil
 	}
-	claims, err := v.storage.JobClaims(ctx, v.namespace)
+	claims, err := v.claims(ctx)
 	errs := []error{err}
 	for _, claim := range claims {
 		old := slices.ContainsFunc(v.before, func(b kubernetes.Claim) bool { return b.Name == claim.Name })
@@ -139,24 +181,29 @@ func (v volumes) deleteNew(ctx context.Context, keepBound bool) error {
 	return errors.Join(errs...)
 }
 
-// planRevision renders the next revision. It leaves out a new scheduler that would get no
+// planRevision renders the next revision. It leaves out a new scheduler or backup that would get no
 // volumes, because the upgrade would wait for it in vain.
 func (c *ControlPlane) planRevision(ctx context.Context, p *UpgradePlan) (*helm.Release, error) {
 	next, err := p.runner.PlanUpgrade(ctx, p.request)
 	if err != nil {
 		return nil, err
 	}
-	if p.volumes, err = c.checkVolumes(ctx, p.Namespace, next); err != nil || p.volumes.lacking == "" {
-		return next, err
+	if p.volumes, err = c.checkVolumes(ctx, p.Namespace, next); err != nil {
+		return nil, err
 	}
 	running, err := schedulerOf(p.previous)
 	if err != nil {
 		return nil, err
 	}
-	if running != nil {
+	if running != nil && p.volumes.lacking != "" {
 		return nil, fmt.Errorf("nothing was changed: the scheduler needs a volume, and %s; create that StorageClass, or use %s", p.volumes.lacking, StorageChoices)
 	}
-	p.request.Values.Put(true, awaitsStorage...)
+	if !p.volumes.leaveOut(p.request.Values) {
+		return next, nil
+	}
+	if p.store != nil {
+		p.volumes.leaveOut(p.store.last)
+	}
 	return p.runner.PlanUpgrade(ctx, p.request)
 }
 
@@ -202,9 +249,13 @@ func (c *ControlPlane) planClaims(ctx context.Context, r *UninstallPlan) ([]kube
 	if c.Storage == nil {
 		return nil, nil
 	}
-	claims, err := c.Storage.JobClaims(ctx, r.Namespace)
+	claims, err := volumes{storage: c.Storage, namespace: r.Namespace}.claims(ctx)
 	for _, claim := range claims {
-		r.Claims = append(r.Claims, claim.Name)
+		if isBackup(claim) {
+			r.BackupClaim = claim.Name
+		} else {
+			r.Claims = append(r.Claims, claim.Name)
+		}
 	}
 	if len(claims) == 0 || !r.options.All {
 		return nil, unlessForbidden(err)

@@ -195,6 +195,7 @@ var restartOrder = []struct{ kind, name string }{
 	{"Deployment", "dapr-operator"},
 	{"StatefulSet", "dapr-placement-server"},
 	{"StatefulSet", Scheduler},
+	{"Deployment", SchedulerBackup},
 }
 
 // Restart replaces the pods of the control plane, one service after the other. Services

@@ -15,6 +15,8 @@ import (
 const (
 	// Scheduler is the name of the scheduler's StatefulSet and of its headless Service.
 	Scheduler = "dapr-scheduler-server"
+	// SchedulerBackup is the name of the Deployment that backs the jobs up, and of its volume claim.
+	SchedulerBackup = "dapr-scheduler-backup"
 	// jobClaims starts the names of the scheduler's volume claims. Those that Dapr's scheduler
 	// has left have the same labels, but other names.
 	jobClaims = "jobs-" + Scheduler + "-"
@@ -63,6 +65,20 @@ func (c *Client) JobClaims(ctx context.Context, namespace string) ([]Claim, erro
 	}
 	slices.SortFunc(claims, func(a, b Claim) int { return strings.Compare(a.Name, b.Name) })
 	return claims, nil
+}
+
+// BackupClaim returns the volume claim that the chart has created for the scheduler's backups, or nil. It outlives the
+// backup. A claim of that name that the user has created does not count.
+func (c *Client) BackupClaim(ctx context.Context, namespace string) (*Claim, error) {
+	claim, err := c.Clientset.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, SchedulerBackup, metav1.GetOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return nil, fmt.Errorf("read the volume claim %s: %w", SchedulerBackup, err)
+	}
+	exists := err == nil && claim.DeletionTimestamp == nil
+	if !exists || claim.Labels["app.kubernetes.io/name"] != SchedulerBackup {
+		return nil, nil //nolint:nilnil // a cluster without the claim is not an error
+	}
+	return &Claim{Name: claim.Name, Bound: claim.Spec.VolumeName != ""}, nil
 }
 
 // DeleteClaim deletes a volume claim. It does not wait for pods that use it. A missing claim

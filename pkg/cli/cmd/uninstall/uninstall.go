@@ -181,6 +181,9 @@ func clusterRun(ctx context.Context, opts *uninstallOptions) error {
 	if opts.all && len(removal.Claims) > 0 {
 		p.Warning("All jobs and reminders will be deleted with the scheduler's volumes")
 	}
+	if opts.all && removal.BackupClaim != "" {
+		p.Warning("The backups of the jobs will be deleted with the volume claim %s", removal.BackupClaim)
+	}
 	if err := opts.saveObjects(removal.Objects()); err != nil {
 		return err
 	}
@@ -238,12 +241,15 @@ func showRemoval(p *cmdutil.Printer, r *installer.UninstallPlan, all bool) {
 	if r.Version != "" {
 		p.Info("Would remove the control plane of version %s from the namespace %s", r.Version, r.Namespace)
 	}
+	verb := "keep"
+	if all {
+		verb = "delete"
+	}
 	for _, claim := range r.Claims {
-		verb := "keep"
-		if all {
-			verb = "delete"
-		}
 		p.Info("Would %s the volume claim %s, which has jobs and reminders", verb, claim)
+	}
+	if r.BackupClaim != "" {
+		p.Info("Would %s the volume claim %s, which has the backups of the jobs", verb, r.BackupClaim)
 	}
 	for _, crd := range r.CRDs {
 		p.Info("Would delete the CustomResourceDefinition %s and its resources (%d)", crd.Name, len(crd.Objects))

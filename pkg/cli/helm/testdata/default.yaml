@@ -60,6 +60,20 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 ---
 apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: dapr-scheduler-backup
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-backup
+    app.kubernetes.io/component: scheduler-backup
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+# The backup does not use the API server.
+automountServiceAccountToken: false
+---
+apiVersion: v1
 kind: Secret
 metadata:
   name: dapr-trust-bundle
@@ -99,6 +113,28 @@ metadata:
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/resource-policy: keep
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: dapr-scheduler-backup
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-backup
+    app.kubernetes.io/component: scheduler-backup
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+  # The backups outlive the release, under Helm and under GitOps.
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests:
+      storage: 8Gi
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -1096,6 +1132,130 @@ spec:
                   path: token
                   expirationSeconds: 7200
                   audience: "spiffe://cluster.local/ns/dapr-system/dapr-sentry"
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: dapr-scheduler-backup
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-backup
+    app.kubernetes.io/component: scheduler-backup
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+spec:
+  replicas: 1
+  # Only one pod may write to the volume.
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app: dapr-scheduler-backup
+  template:
+    metadata:
+      labels:
+        app: dapr-scheduler-backup
+        app.kubernetes.io/name: dapr-scheduler-backup
+        app.kubernetes.io/component: scheduler-backup
+        app.kubernetes.io/part-of: dapr
+        app.kubernetes.io/instance: dapr
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/version: "edge"
+        dapr.io/control-plane: scheduler-backup
+      annotations:
+        dapr.io/control-plane: scheduler-backup
+        dapr.io/config-checksum: "387a8bd6c995314e"
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9090"
+        prometheus.io/path: /
+        kubectl.kubernetes.io/default-container: dapr-scheduler-backup
+    spec:
+      serviceAccountName: dapr-scheduler-backup
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+        fsGroup: 65532
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - {key: kubernetes.io/os, operator: In, values: [linux]}
+                  - {key: kubernetes.io/arch, operator: In, values: [amd64, arm64]}
+      containers:
+        - name: dapr-scheduler-backup
+          image: ghcr.io/hyperdapr/dapr:edge
+          command: [/scheduler, backup]
+          args:
+            - --log-level=info
+            - --log-as-json=false
+            - --enable-metrics=true
+            - --metrics-port=9090
+            - --mode=kubernetes
+            - "--schedule=@hourly"
+            - --keep=48
+            - --scheduler-address=dapr-scheduler-server-a.dapr-system.svc.cluster.local:443
+            - --trust-domain=cluster.local
+            - --sentry-address=dapr-sentry.dapr-system.svc.cluster.local:443
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+          ports:
+            - {name: health, containerPort: 8080, protocol: TCP}
+            - {name: metrics, containerPort: 9090, protocol: TCP}
+          imagePullPolicy: IfNotPresent
+          # After a crash the pod's status contains the last log lines.
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            runAsNonRoot: true
+            capabilities:
+              drop: [ALL]
+          resources:
+            requests:
+              cpu: 10m
+              memory: 64Mi
+          livenessProbe:
+            httpGet: {path: "/healthz?probe=liveness", port: health}
+            failureThreshold: 5
+            initialDelaySeconds: 180
+            periodSeconds: 10
+          readinessProbe:
+            httpGet: {path: /healthz, port: health}
+            failureThreshold: 3
+            initialDelaySeconds: 1
+            periodSeconds: 1
+          volumeMounts:
+            - name: dapr-trust-bundle
+              mountPath: /var/run/secrets/dapr.io/tls
+              readOnly: true
+            - name: dapr-identity-token
+              mountPath: /var/run/secrets/dapr.io/sentrytoken
+              readOnly: true
+            - name: backups
+              mountPath: /var/run/data/dapr-scheduler-backup
+      volumes:
+        - name: dapr-trust-bundle
+          configMap:
+            name: dapr-trust-bundle
+            items:
+              - {key: ca.crt, path: ca.crt}
+        - name: dapr-identity-token
+          projected:
+            sources:
+              - serviceAccountToken:
+                  path: token
+                  expirationSeconds: 7200
+                  audience: "spiffe://cluster.local/ns/dapr-system/dapr-sentry"
+        - name: backups
+          persistentVolumeClaim:
+            claimName: "dapr-scheduler-backup"
 ---
 apiVersion: apps/v1
 kind: StatefulSet
