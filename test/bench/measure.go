@@ -319,8 +319,11 @@ func (b *bench) stateGroups(ctx context.Context, redisAddr string) (groups []gro
 
 // defaultStore returns the metadata of the store that "dapr init" installs.
 func defaultStore(file string) map[string]string {
-	return map[string]string{"connectionString": file + "?_pragma=synchronous(NORMAL)", "busyTimeout": "10s"}
+	return map[string]string{"connectionString": file, "busyTimeout": "10s"}
 }
+
+// unsynced is the end of a connection string with which SQLite acknowledges commits before it syncs them.
+const unsynced = "?_pragma=synchronous(NORMAL)"
 
 // saveToMany saves to random keys, so that the writes of one commit change different pages of a file.
 func saveToMany(addr, path string) connector {

@@ -58,9 +58,9 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 		start func(context.Context, *contender) error
 	}
 	entries := []entry{
-		{contender{title: "ours after dapr init", peer: restateTitle, goal: 1, traced: true}, b.oursOnSQLite("NORMAL")},
-		{contender{title: "ours on SQLite", peer: restateTitle, goal: 0.5}, b.oursOnSQLite("NORMAL")},
-		{contender{title: "ours on SQLite, each commit synced", peer: restateTitle}, b.oursOnSQLite("FULL")},
+		{contender{title: "ours after dapr init", peer: restateTitle, goal: 1, traced: true}, b.oursOnSQLite("")},
+		{contender{title: "ours on SQLite", peer: restateTitle, goal: 0.5}, b.oursOnSQLite("")},
+		{contender{title: "ours on SQLite, commits not synced", peer: restateTitle}, b.oursOnSQLite(unsynced)},
 		{contender{title: restateTitle}, b.startRestate},
 		{contender{title: "Temporal's development server", peer: restateTitle}, b.startTemporal},
 		{contender{title: "ours on PostgreSQL", peer: dbosTitle, goal: 0.6}, b.oursOnPostgres},
@@ -68,8 +68,8 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 	}
 	if other != nil {
 		entries = append(entries,
-			entry{contender{title: "the other build after dapr init", peer: restateTitle, traced: true}, other.oursOnSQLite("NORMAL")},
-			entry{contender{title: "the other build on SQLite", peer: restateTitle}, other.oursOnSQLite("NORMAL")},
+			entry{contender{title: "the other build after dapr init", peer: restateTitle, traced: true}, other.oursOnSQLite("")},
+			entry{contender{title: "the other build on SQLite", peer: restateTitle}, other.oursOnSQLite("")},
 			entry{contender{title: "the other build on PostgreSQL", peer: dbosTitle}, other.oursOnPostgres})
 	}
 	for _, e := range entries {
@@ -85,14 +85,17 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 	return started, nil
 }
 
-func (b *bench) oursOnSQLite(synchronous string) func(context.Context, *contender) error {
+// oursOnSQLite takes the end of the connection string.
+func (b *bench) oursOnSQLite(options string) func(context.Context, *contender) error {
 	return func(ctx context.Context, c *contender) error {
-		appID := "bench-sqlite-" + strings.ToLower(synchronous)
-		if c.traced {
-			appID = "bench-sqlite-traced"
+		appID := "bench-sqlite"
+		switch {
+		case c.traced:
+			appID += "-traced"
+		case options == unsynced:
+			appID += "-unsynced"
 		}
-		metadata := defaultStore(filepath.Join(b.home, appID+".db"))
-		metadata["connectionString"] = strings.Replace(metadata["connectionString"], "(NORMAL)", "("+synchronous+")", 1)
+		metadata := defaultStore(filepath.Join(b.home, appID+".db") + options)
 		return b.startOurs(ctx, c, appID, "state.sqlite", metadata)
 	}
 }
