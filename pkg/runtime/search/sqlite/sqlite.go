@@ -43,8 +43,7 @@ func (*store) GetComponentMetadata() metadata.MetadataMap {
 
 // Init implements search.Driver. It does not touch the file.
 func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
-	path, _ := base.GetProperty("connectionString")
-	s.file, err = sqlitefile.New(ctx, path, format)
+	s.file, err = sqlitefile.New(ctx, base, format)
 	return err
 }
 

@@ -64,8 +64,7 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
 		return err
 	}
-	connectionString, _ := settings.GetProperty("connectionString")
-	if s.file, err = sqlitefile.New(ctx, connectionString, format); err != nil {
+	if s.file, err = sqlitefile.New(ctx, settings, format); err != nil {
 		return err
 	}
 	s.replicas.pacer = garbage.PacerOf(ctx)

@@ -22,7 +22,7 @@ import (
 // openFile opens a database until the end of the test, and makes sure that it exists.
 func openFile(t *testing.T, path string) *sqlitefile.File {
 	t.Helper()
-	f, err := sqlitefile.New(t.Context(), path, notes)
+	f, err := sqlitefile.New(t.Context(), at(path), notes)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, f.Close()) })
 	require.NoError(t, execute(t, f, "INSERT INTO notes VALUES (0)"))

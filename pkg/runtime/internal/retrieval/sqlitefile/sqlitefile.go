@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dapr/components-contrib/metadata"
 	"modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // ErrNoFile is the error of Read and Update before anything was written.
@@ -61,9 +63,10 @@ type File struct {
 	report func(error)        // gets the guard's error
 }
 
-// New returns the database of a connection string, which is a path or a file: URI. It does not touch the file. ctx is
-// that with which the driver is opened.
-func New(ctx context.Context, connectionString string, format Format) (*File, error) {
+// New returns the database of the setting connectionString, which is a path or a file: URI. It does not touch the file.
+// ctx is that with which the driver is opened.
+func New(ctx context.Context, settings metadata.Base, format Format) (*File, error) {
+	connectionString, _ := settings.GetProperty("connectionString")
 	path, query, _ := strings.Cut(strings.TrimSpace(connectionString), "?")
 	if rest, isURI := strings.CutPrefix(path, "file:"); isURI {
 		var err error
@@ -82,9 +85,17 @@ func New(ctx context.Context, connectionString string, format Format) (*File, er
 		return nil, err
 	}
 	uri := url.URL{Path: "/" + strings.TrimPrefix(filepath.ToSlash(path), "/")}
-	// On macOS, only fullfsync empties the drive's cache.
-	const options = "?mode=rw&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)&_pragma=fullfsync(ON)"
+	options := "?mode=rw&_pragma=journal_mode(WAL)" + syncOptions(settings)
 	return open(path, "file:"+uri.EscapedPath()+options, format, lostfiles.Reporter(ctx))
+}
+
+// syncOptions makes each commit wait for the disk, unless the file ends with a run of "dapr test". On macOS, only
+// fullfsync empties the drive's cache.
+func syncOptions(settings metadata.Base) string {
+	if disposable, _ := settings.GetProperty(testapi.DisposableSetting); disposable == "true" {
+		return "&_pragma=synchronous(OFF)"
+	}
+	return "&_pragma=synchronous(FULL)&_pragma=fullfsync(ON)"
 }
 
 // InMemory returns a new database without a file.

@@ -6,18 +6,41 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/dapr/components-contrib/metadata"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/sqlitefile"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 var notes = sqlitefile.Format{Name: "notes", Version: 1, Schema: "CREATE TABLE notes (n)"}
 
+// at returns the settings of a database in a file.
+func at(path string) metadata.Base {
+	return metadata.Base{Properties: map[string]string{"connectionString": path}}
+}
+
+func TestCommitsAreSyncedExceptInDaprTest(t *testing.T) {
+	const off, full = 0, 2
+	for disposable, want := range map[string]int{"": full, "true": off} {
+		settings := at(filepath.Join(t.TempDir(), "notes.db"))
+		settings.Properties[testapi.DisposableSetting] = disposable
+		f, err := sqlitefile.New(t.Context(), settings, notes)
+		require.NoError(t, err)
+		var got int
+		require.NoError(t, f.Write(t.Context(), func(tx *sql.Tx) error {
+			return tx.QueryRowContext(t.Context(), "PRAGMA synchronous").Scan(&got)
+		}))
+		require.NoError(t, f.Close())
+		require.Equal(t, want, got)
+	}
+}
+
 func TestLostFiles(t *testing.T) {
 	guardtest.Run(t, guardtest.Subject{Data: "notes.db", Redundant: []string{"notes.db-wal", "notes.db-shm"}, Open: func(t *testing.T, directory string) guardtest.Store {
 		t.Helper()
-		f, err := sqlitefile.New(t.Context(), filepath.Join(directory, "notes.db"), notes)
+		f, err := sqlitefile.New(t.Context(), at(filepath.Join(directory, "notes.db")), notes)
 		require.NoError(t, err)
 		return guardtest.Store{
 			Write: func(key string) error {
@@ -40,7 +63,7 @@ func TestLostFiles(t *testing.T) {
 }
 
 func TestNeedsNoDirectoryForTemporaryFiles(t *testing.T) {
-	f, err := sqlitefile.New(t.Context(), filepath.Join(t.TempDir(), "notes.db"), notes)
+	f, err := sqlitefile.New(t.Context(), at(filepath.Join(t.TempDir(), "notes.db")), notes)
 	require.NoError(t, err)
 	defer f.Close()
 	const inMemory = 2
@@ -53,7 +76,7 @@ func TestAFileThatIsReplacedAfterARefusalIsNoticed(t *testing.T) {
 	guardtest.SkipOnWindows(t)
 	nothing := func(*sql.Tx) error { return nil }
 	path := filepath.Join(t.TempDir(), "notes.db")
-	f, err := sqlitefile.New(t.Context(), path, sqlitefile.Format{Name: "notes", Schema: "no SQL"})
+	f, err := sqlitefile.New(t.Context(), at(path), sqlitefile.Format{Name: "notes", Schema: "no SQL"})
 	require.NoError(t, err)
 	defer f.Close()
 	require.ErrorContains(t, f.Write(t.Context(), nothing), "syntax error")
