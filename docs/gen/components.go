@@ -143,7 +143,7 @@ var experiences = map[string]experience{
 	"state.cassandra":            {server, "a strong read uses the level `ALL` and a strong save `QUORUM`; eventual ones use `ONE`. Other requests use the setting `consistency`"},
 	"state.cloudflare.workerskv": {mock, "the shortest TTL is 60 seconds. Keys cannot be listed or exported"},
 	"state.cockroachdb":          {"PostgreSQL, not CockroachDB", "keys must not contain NUL"},
-	"state.etcd":                 {server, "use version `v2` for new stores: it also returns when a value expires"},
+	"state.etcd":                 {server, "use version `v2` for new stores: it also returns when a value expires. `v1` does not store that time, so an election in etcd restarts each time to live"},
 	"state.gcp.firestore":        {mock, "needs Datastore mode. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 	"state.in-memory":            {local, "loses its data when the sidecar stops"},
 	"state.jetstream":            {server, "a key-value bucket of NATS, which must exist. ETags are ignored, as in Dapr. With several replicas of the bucket, even a strong read can be stale. See [its keys](state.md#keys-in-the-database)"},
