@@ -236,7 +236,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	$(SETTINGS) $(TEST) -run '^$$' -bench Broadcast -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench 'Overload|Backlog|Distant|LoneCaller|CPUTime' -benchtime 1x -timeout 3h ./test/bench $(if $(BACKLOG),-backlog $(BACKLOG))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Entity -benchtime 1x ./test/bench
-	$(SETTINGS) $(TEST) -run '^$$' -bench 'RetryAll|Engine|Holds|Activations' -benchtime 1x -timeout 1h ./test/bench -previous ../../.cache/regressions/release
+	$(SETTINGS) $(TEST) -run '^$$' -bench 'RetryAll|Engine|Holds|Activations|Syncs' -benchtime 1x -timeout 1h ./test/bench -previous ../../.cache/regressions/release
 	$(SETTINGS) $(TEST) -run '^$$' -bench Scheduler -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
