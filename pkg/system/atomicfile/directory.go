@@ -13,12 +13,12 @@ import (
 func MakeDirectory(path string, perm fs.FileMode) error {
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
-		return err
+		return os.MkdirAll(path, perm) // there is nothing to create, but a file of that name is an error
 	}
 	if err := MakeDirectory(parent, perm); err != nil {
 		return err
 	}
-	if err := os.Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.MkdirAll(path, perm); err != nil {
 		return err
 	}
 	return SyncDirectory(parent)
