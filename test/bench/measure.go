@@ -35,7 +35,7 @@ const (
 	eventGoal    = 60. / (167 / 2.) // one reverse proxy
 )
 
-// sqliteGoal is the least throughput with the default store, as a multiple of that with Redis.
+// sqliteGoal is the least throughput with SQLite, as a multiple of that with Redis. Neither syncs its writes.
 const sqliteGoal = 1
 
 // The titles of the sidecars with these stores.
@@ -289,7 +289,7 @@ func (b *bench) stateGroups(ctx context.Context, redisAddr string) (groups []gro
 	}{
 		{"sidecar, in-memory", "state.in-memory", nil, bareTitle, getGoal, 0, 0},
 		{redisTitle, "state.redis", map[string]string{"redisHost": redisAddr, "redisPassword": ""}, clientTitle, redisGoal, redisGoal, 0},
-		{sqliteTitle, "state.sqlite", defaultStore(filepath.Join(b.home, "state.db")), redisTitle, 0, 0, sqliteGoal},
+		{sqliteTitle, "state.sqlite", defaultStore(filepath.Join(b.home, "state.db") + unsynced), redisTitle, 0, 0, sqliteGoal},
 	} {
 		resources, err := b.component("statestore", store.typ, store.metadata)
 		if err != nil {
@@ -322,7 +322,8 @@ func defaultStore(file string) map[string]string {
 	return map[string]string{"connectionString": file, "busyTimeout": "10s"}
 }
 
-// unsynced is the end of a connection string with which SQLite acknowledges commits before it syncs them.
+// unsynced is the end of a connection string with which SQLite acknowledges commits before it syncs them. The benchmarks
+// that compare SQLite with Redis use it, because their Redis has no persistence. BenchmarkSyncs measures the rest.
 const unsynced = "?_pragma=synchronous(NORMAL)"
 
 // saveToMany saves to random keys, so that the writes of one commit change different pages of a file.

@@ -148,7 +148,7 @@ func (b *bench) workflowHost(ctx context.Context, title, database string, flags 
 	switch database {
 	case sqliteStore:
 		h.file = filepath.Join(b.home, appID+".db")
-		metadata = defaultStore(h.file)
+		metadata = defaultStore(h.file + unsynced)
 	case postgresStore:
 		if h.postgres, err = b.startPostgres(ctx, new(contender)); err != nil {
 			return nil, err
