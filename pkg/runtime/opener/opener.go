@@ -105,6 +105,9 @@ type opening struct {
 	cancel context.CancelFunc
 	tried  chan struct{} // closed after the first attempt
 	done   chan struct{} // closed when the goroutine has ended
+	// giveUp ends Run with an error. It is nil unless the start is strict, and no version of the resource has been open.
+	// The goroutine owns it.
+	giveUp func(error)
 }
 
 func (o *opening) stop() {
@@ -126,11 +129,18 @@ func (o *Opener) Run(ctx context.Context, first []Resource, updates <-chan []Res
 		}
 	}()
 
-	var failed chan error
+	failed := make(chan error, 1)
+	var giveUp func(error)
 	if o.Strict {
-		failed = make(chan error, 1)
+		giveUp = func(err error) {
+			select {
+			case failed <- err:
+			default: // another one was first
+			}
+			cancel() // A change that waits for other resources must not delay the end.
+		}
 	}
-	started := o.change(ctx, all, first, failed)
+	started := o.change(ctx, all, first, giveUp)
 	tried := make(chan struct{})
 	go func() {
 		defer close(tried)
@@ -143,32 +153,36 @@ func (o *Opener) Run(ctx context.Context, first []Resource, updates <-chan []Res
 		}
 	}()
 	var changed <-chan struct{} // nil until all were tried
-	for {
+	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-			return nil
-		case err := <-failed:
-			return err
 		case <-tried:
-			o.log.Info("All outstanding components processed")
-			firstTried()
+			if ctx.Err() == nil {
+				o.log.Info("All outstanding components processed")
+				firstTried()
+			}
 			tried, changed = nil, o.changed
 		case <-changed:
 			o.reportComponents()
 		case list := <-updates:
-			// After the start, a component that cannot be opened must not end
-			// the sidecar.
+			// A component that is added after the start must not end the sidecar.
 			o.change(ctx, all, list, nil)
 		}
+	}
+	select {
+	case err := <-failed:
+		return err
+	default:
+		return nil
 	}
 }
 
 // change opens, replaces and closes resources until all matches the list. It
-// returns the resources that it has started to open.
-func (o *Opener) change(ctx context.Context, all map[string]*opening, list []Resource, failed chan<- error) []*opening {
-	wanted := make(map[string]Resource, len(list))
+// returns the resources that it has started to open. giveUp is for the new ones, and may be nil.
+func (o *Opener) change(ctx context.Context, all map[string]*opening, list []Resource, giveUp func(error)) []*opening {
+	wanted := make(map[string]*opening, len(list))
 	for _, d := range list {
-		wanted[d.Target] = d
+		wanted[d.Target] = &opening{Resource: d, tried: make(chan struct{}), done: make(chan struct{}), giveUp: giveUp}
 	}
 	for target, old := range all {
 		d, ok := wanted[target]
@@ -178,16 +192,20 @@ func (o *Opener) change(ctx context.Context, all map[string]*opening, list []Res
 		}
 		old.stop()
 		delete(all, target)
+		if ok && !old.Optional { // The start still waits for a resource that changes before it has opened.
+			d.giveUp = old.giveUp
+		}
 		if !ok || d.Owner != old.Owner {
 			o.remove(ctx, old.Resource)
 		}
 	}
 	var started []*opening
 	for _, d := range list {
-		if _, ok := wanted[d.Target]; !ok {
+		s := wanted[d.Target]
+		if s == nil {
 			continue
 		}
-		s := &opening{Resource: d, tried: make(chan struct{}), done: make(chan struct{})}
+		delete(wanted, d.Target)
 		all[d.Target] = s
 		started = append(started, s)
 		o.notReady(d, errors.New(instances.Starting))
@@ -195,18 +213,30 @@ func (o *Opener) change(ctx context.Context, all map[string]*opening, list []Res
 	for _, s := range started { // all contains every secret store now
 		openCtx, cancel := context.WithCancel(ctx)
 		s.cancel = cancel
-		go o.keepOpen(openCtx, s, all[s.SecretStore], failed)
+		go o.keepOpen(openCtx, s, secretStoreOf(s, all))
 	}
 	return started
 }
 
+// secretStoreOf returns the secret store for which a resource waits, or nil. Stores that need each other's secrets wait for
+// none, because each would wait for ever. They fail instead.
+func secretStoreOf(s *opening, all map[string]*opening) *opening {
+	store := all[s.SecretStore]
+	for next, steps := store, 0; next != nil && steps < len(all); next, steps = all[next.SecretStore], steps+1 {
+		if next == s {
+			return nil
+		}
+	}
+	return store
+}
+
 // keepOpen opens one resource after the first attempt to open its secret store, and again whenever
 // it is stale. It retries until that works or the context ends.
-func (o *Opener) keepOpen(ctx context.Context, s, store *opening, failed chan<- error) {
+func (o *Opener) keepOpen(ctx context.Context, s, store *opening) {
 	defer close(s.done)
 	firstTry := sync.OnceFunc(func() { close(s.tried) })
 	defer firstTry()
-	if store != nil && store != s {
+	if store != nil {
 		select {
 		case <-store.tried:
 		case <-ctx.Done():
@@ -220,27 +250,25 @@ func (o *Opener) keepOpen(ctx context.Context, s, store *opening, failed chan<- 
 		if err != nil && ctx.Err() == nil && s.Owner != nil {
 			o.metrics.countFailure(s.Spec.Type, s.Spec.Name, reasonNotOpen)
 		}
+		isRequired := s.giveUp != nil && !s.Optional
 		switch {
 		case err == nil:
+			s.giveUp = nil // This version works, so the failure of a later one must not end the sidecar.
 			o.loaded(s.Resource)
 			firstTry()
 			if s.WaitStale == nil || !s.WaitStale(ctx) {
 				return
 			}
-			failed = nil // the old version works, so a failure must not end the sidecar
 			pauses.Reset()
 			continue
 		case ctx.Err() != nil:
 			return
-		case failed != nil && !s.Optional && time.Now().Before(patientUntil):
+		case isRequired && time.Now().Before(patientUntil):
 			o.notReady(s.Resource, err)
 			backoff.Sleep(ctx, pauses.Next())
 			continue
-		case failed != nil && !s.Optional:
-			select {
-			case failed <- fmt.Errorf("component %s cannot be opened: %w; fix it, or set spec.ignoreErrors to start without it", s.Label, err):
-			default: // another one was first
-			}
+		case isRequired:
+			s.giveUp(fmt.Errorf("component %s cannot be opened: %w; fix it, or set spec.ignoreErrors to start without it", s.Label, err))
 			return
 		case errors.As(err, new(*resource.VariableError)): // it will never be set
 			o.log.Warn(fmt.Sprintf("Component %s is left out: %v", s.Label, err))

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
@@ -279,4 +280,62 @@ func TestAnOpenComponentReportsTheMistakeInItsNewVersion(t *testing.T) {
 	m.SetIgnored(nil)
 	require.Empty(t, m.status()[0].Problem)
 	require.NoError(t, end())
+}
+
+// hanging returns a component whose Open fails after a delay.
+func hanging(b *fakeOwner, name, version string, delay time.Duration) Resource {
+	d := declare(b, name, version)
+	d.Open = func(ctx context.Context) error {
+		backoff.Sleep(ctx, delay)
+		return errors.New("no response")
+	}
+	return d
+}
+
+// runStrictly runs a strict opener, gives it further lists, and returns its result. It gives up after an hour.
+func runStrictly(t *testing.T, first []Resource, later ...[]Resource) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	o, updates := newOpener(), make(chan []Resource, len(later))
+	o.Strict = true
+	time.AfterFunc(time.Millisecond, func() {
+		for _, list := range later {
+			updates <- list
+		}
+	})
+	return o.Run(ctx, first, updates, func() {})
+}
+
+func TestAStrictStartFailsAlthoughItsComponentHasChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &fakeOwner{category: "state"}
+		err := runStrictly(t, []Resource{hanging(b, "store", "v1", time.Second)}, []Resource{hanging(b, "store", "v2", time.Second)})
+		require.ErrorContains(t, err, "component store (state.fake/v2) cannot be opened")
+	})
+}
+
+func TestAStrictStartFailsWhileRemovedComponentsClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &fakeOwner{category: "state"}
+		store, removed := hanging(b, "store", "v1", time.Second), declare(b, "removed", "v1")
+		removed.Close = func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		began := time.Now()
+		require.ErrorContains(t, runStrictly(t, []Resource{store, removed}, []Resource{store}), "component store")
+		require.Equal(t, time.Second, time.Since(began))
+	})
+}
+
+func TestSecretStoresThatNeedEachOtherFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &fakeOwner{category: "secretstores"}
+		one, other, needy := hanging(b, "one", "v1", 0), hanging(b, "other", "v1", 0), declare(b, "needy", "v1")
+		one.SecretStore = other.Target
+		other.SecretStore = one.Target
+		needy.SecretStore = one.Target
+		require.ErrorContains(t, runStrictly(t, []Resource{needy, one, other}), "cannot be opened")
+	})
 }
