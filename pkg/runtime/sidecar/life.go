@@ -84,8 +84,9 @@ func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 
 // runParts starts everything and stops it in reverse: first the receivers of events, then the app's
 // workflows and actors, which still need the API, then the servers, which finish running calls, then the components.
+//
+// A signal, the shutdown API and a part that fails all end ctx, so that whatever waits has only one thing to watch.
 func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <-chan struct{}) error {
-	failed := make(chan error, 1)
 	phase := func() (phaseCtx context.Context, start func(func() error), stop func() error) {
 		phaseCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		var group errgroup.Group
@@ -93,10 +94,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 			group.Go(func() error {
 				err := f()
 				if err != nil {
-					select {
-					case failed <- err:
-					default: // keep the first error
-					}
+					s.end(err)
 				}
 				return err
 			})
@@ -126,8 +124,8 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	receiveCtx, startReceiving, stopReceiving := phase()
 	ending, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	err := waitFirst(ctx, tried, failed)
-	if err == nil && ctx.Err() == nil {
+	serves := waitFirst(ctx, tried)
+	if serves {
 		s.announcePause()
 		s.serve(serveCtx, startServing)
 		s.ready.Set(health.TargetServers, "")
@@ -151,15 +149,20 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 				return nil
 			})
 		})
-		err = s.follow(ctx, updates, reload, failed)
-		if err == nil && s.o.inPod() {
-			s.terminate()
-		}
-		if err == nil && s.o.BlockShutdown > 0 {
-			each(s.blocks, func(b block.Streamer) { b.EndStreams() })
-			go stopReceiving() //nolint:errcheck // its error is read below
-			err = s.blockShutdown()
-		}
+		s.follow(ctx, updates, reload)
+	}
+	var err error
+	bySignal := len(s.asked) == 0
+	if !bySignal {
+		err = <-s.asked
+	}
+	if serves && err == nil && s.o.inPod() {
+		s.terminate()
+	}
+	if serves && bySignal && s.o.BlockShutdown > 0 {
+		each(s.blocks, func(b block.Streamer) { b.EndStreams() })
+		go stopReceiving() //nolint:errcheck // its error is read below
+		err = s.blockShutdown()
 	}
 	end()
 	if errors.Is(err, errForced) {
@@ -177,7 +180,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 }
 
 // firstOf returns the first error. A part that fails reports its error twice:
-// to follow, and when its group stops.
+// to Sidecar.end, and when its group stops.
 func firstOf(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
@@ -187,20 +190,18 @@ func firstOf(errs ...error) error {
 	return nil
 }
 
-// waitFirst waits up to firstAttempts until every component was tried once.
-func waitFirst(ctx context.Context, tried <-chan struct{}, failed <-chan error) error {
+// waitFirst waits up to firstAttempts until every component was tried once. It returns false if ctx has ended.
+func waitFirst(ctx context.Context, tried <-chan struct{}) bool {
 	select {
-	case err := <-failed:
-		return err
 	case <-ctx.Done():
 	case <-tried:
 	case <-time.After(firstAttempts):
 	}
-	return nil
+	return ctx.Err() == nil
 }
 
 // follow applies new settings until the sidecar ends.
-func (s *Sidecar) follow(ctx context.Context, updates chan<- []opener.Resource, reload <-chan struct{}, failed <-chan error) error {
+func (s *Sidecar) follow(ctx context.Context, updates chan<- []opener.Resource, reload <-chan struct{}) {
 	changed := make(chan struct{}, 1)
 	if s.settings.Load().Configuration.FeatureEnabled("HotReload") {
 		watchCtx, stop := context.WithCancel(ctx)
@@ -222,12 +223,7 @@ func (s *Sidecar) follow(ctx context.Context, updates chan<- []opener.Resource, 
 	for {
 		select {
 		case <-ctx.Done():
-			if errors.Is(context.Cause(ctx), errForced) {
-				return errForced
-			}
-			return nil
-		case err := <-failed:
-			return err
+			return
 		case <-reload:
 			if s.reload(ctx, updates) {
 				s.log.Info("Dapr has reloaded its configuration and resources")
@@ -250,7 +246,11 @@ func (s *Sidecar) reload(ctx context.Context, updates chan<- []opener.Resource) 
 		return false
 	}
 	s.askForLocalServices(ctx)
-	if err = s.apply(ctx, set, openTimeout); err != nil {
+	err = s.apply(ctx, set, openTimeout)
+	if ctx.Err() != nil {
+		return false
+	}
+	if err != nil {
 		s.log.Error("a part of the new settings could not be opened, so its old version stays in use: " + err.Error())
 	}
 	s.reportSettings(err)
@@ -284,12 +284,9 @@ func (s *Sidecar) announceReady(ctx context.Context) error {
 }
 
 // blockShutdown keeps serving after a signal for
-// --dapr-block-shutdown-duration, or until the app is unhealthy or calls the shutdown API. The app
-// gets no new events in this time. The error is errForced or nil.
+// --dapr-block-shutdown-duration, or until the app is unhealthy, it calls the shutdown API, or a part fails. The app
+// gets no new events in this time. The error is the argument of Sidecar.end.
 func (s *Sidecar) blockShutdown() error {
-	if len(s.asked) > 0 {
-		return <-s.asked
-	}
 	wait := s.o.BlockShutdown
 	s.log.Info(fmt.Sprintf("shutdown is blocked for %s, or until the app is unhealthy", wait))
 	deadline := time.After(wait)

@@ -110,7 +110,7 @@ type Sidecar struct {
 	settings   atomic.Pointer[resource.Settings]
 	absent     atomic.Pointer[absentComponents]
 
-	// end ends Run: gracefully with nil, at once with errForced.
+	// end ends Run: at once with errForced, and else gracefully. Run returns its argument.
 	end context.CancelCauseFunc
 	// asked has the cause of the first call of end. After a signal, the context of Run cannot tell it.
 	asked chan error
