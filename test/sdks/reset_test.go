@@ -103,3 +103,46 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 		})
 	}
 }
+
+func TestAJavaScriptActorWhoseHooksNeedItsMethod(t *testing.T) {
+	tier.Second(t, "needs the JavaScript SDK")
+	t.Parallel()
+	node, err := exec.LookPath("node")
+	require.NoError(t, err)
+	script, err := filepath.Abs("javascript/feed.mjs")
+	require.NoError(t, err)
+	require.FileExists(t, script) // for the cache of the go command
+	m, store := rig.NewMachine(t), rig.ActorStore("redis", "redisHost", servers.Redis(t))
+	ids := []string{"closes", "closes-loads", "closes-timer", "post", "closes-post-1", "closes-post-2"}
+	first := newTillReplica(m, store, []string{node, script})
+	for _, id := range ids {
+		first.book(id).Is(t, http.StatusOK, "1")
+	}
+	first.Kill()
+	first.app.Kill()
+	second := newTillReplica(m, store, []string{node, script})
+	for _, id := range ids {
+		second.book(id).Is(t, http.StatusOK, "2")
+	}
+	second.Stop()
+
+	first.startApp()
+	first.startSidecar()
+	for _, id := range ids[:4] {
+		first.book(id).Is(t, http.StatusOK, "3")
+	}
+
+	// With both hooks, nothing shows that the instance is new. That costs one crash, however many such actors there are.
+	pending := make(chan error, 1)
+	go func() {
+		_, err := first.Try(http.MethodPut, "/v1.0/actors/Till/closes-post-1/method/book", "")
+		pending <- err
+	}()
+	require.NotZero(t, first.app.Wait())
+	first.WaitLog("make sure that onDeactivate does not throw")
+	first.startApp()
+	require.NoError(t, rig.Next(t, pending))
+	first.Await("the app serves actors again", func() bool { return first.book("closes").Status == http.StatusOK })
+	first.book("closes-post-2").Is(t, http.StatusOK, "3")
+	require.True(t, first.app.Running())
+}

@@ -36,7 +36,7 @@ type callbacks interface {
 	// fire delivers a reminder or timer. cancel says that the actor wants no more firings of it.
 	fire(ctx context.Context, actor Ref, f firing, header http.Header) (cancel bool, err error)
 	deactivate(ctx context.Context, actor Ref) error
-	// reset is deactivate for an actor that the app may not have.
+	// reset is deactivate for an actor that the app may not have. It may leave an instance that it has found to be new.
 	reset(ctx context.Context, actor Ref) error
 }
 

@@ -130,8 +130,8 @@ func (r rpc) listActorTimers(ctx context.Context, in *proto119.ListActorTimersRe
 }
 
 // UnregisterActorTimer implements runtimev1.DaprServer.
-func (r rpc) UnregisterActorTimer(_ context.Context, in *runtimev1.UnregisterActorTimerRequest) (*emptypb.Empty, error) {
-	return new(emptypb.Empty), r.block.DeleteTimer(refIn(in), in.GetName())
+func (r rpc) UnregisterActorTimer(ctx context.Context, in *runtimev1.UnregisterActorTimerRequest) (*emptypb.Empty, error) {
+	return new(emptypb.Empty), r.block.DeleteTimer(ctx, refIn(in), in.GetName())
 }
 
 // RegisterActorReminder implements runtimev1.DaprServer.

@@ -126,8 +126,13 @@ func (b *Block) ServesAlone(ctx context.Context) bool {
 	return alone && (!b.queriesApp() || !b.o.App.Refuses(ctx))
 }
 
-// Resume ends Suspend. The app may listen later, and may have other types.
-func (b *Block) Resume(ctx context.Context) { b.change(ctx, func() { b.suspended = false }) }
+// Resume ends Suspend. Call it between the end of the app's process and the start of the next one, which may have other types.
+func (b *Block) Resume(ctx context.Context) {
+	if b.placement != nil && b.queriesApp() { // Streams can come from other processes too.
+		b.host.AppEnded(b.declares)
+	}
+	b.change(ctx, func() { b.suspended = false })
+}
 
 // Leave drains and deactivates the app's actors, hands them to other sidecars, and ends the streams. The actors
 // need the API in that time. Afterwards the app can still call the actors of others. Call it once.

@@ -253,7 +253,7 @@ func (b *Block) showTimers(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (b *Block) deleteTimer(w http.ResponseWriter, r *http.Request) error {
-	return emptyUnless(w, b.DeleteTimer(refOf(r), httpapi.Param(r, "name")))
+	return emptyUnless(w, b.DeleteTimer(r.Context(), refOf(r), httpapi.Param(r, "name")))
 }
 
 // emptyUnless responds with 204 if there is no error.

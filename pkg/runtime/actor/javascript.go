@@ -2,6 +2,7 @@ package actor
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
@@ -22,6 +23,60 @@ const (
 	// recognitionTimeout limits each request that recognizes the SDK.
 	recognitionTimeout = 3 * time.Second
 )
+
+// Each actor of the JavaScript SDK inherits these methods. The SDK runs onActorMethodPre and onActorMethodPost around them.
+const (
+	// providerMethod returns the instance's own client of the sidecar.
+	providerMethod = "getStateProvider"
+	// echoMethod makes the instance delete echoTimer, which shows that it exists even if onActorMethodPost throws afterward.
+	echoMethod, echoTimer = "unregisterActorTimer", unknownMethod
+)
+
+// errThrownValue stands for a response with the status 200, which the SDK sends if a hook throws something else than an Error.
+var errThrownValue = newAppError(http.StatusOK, false, unknownMethod, "a hook has thrown a value that is no Error")
+
+// stateProvider is the result of providerMethod.
+type stateProvider struct {
+	ActorClient struct {
+		Actor struct {
+			Client struct {
+				// IsInitialized says that the instance has called the sidecar. Until then, it cannot have read its state.
+				IsInitialized *bool `json:"isInitialized"`
+			} `json:"client"`
+		} `json:"actor"`
+	} `json:"actorClient"`
+}
+
+// examine asks an instance of the JavaScript SDK whether it has used its state. It fails unless the app has such an instance.
+func (h httpCallbacks) examine(ctx context.Context, actor Ref) (finding, error) {
+	text, err := h.callMethod(ctx, actor, providerMethod, "")
+	if !host.Confirms(err) {
+		return ageUnknown, err
+	}
+	var provider stateProvider
+	_ = json.Unmarshal([]byte(text), &provider) // Any other response leaves the field nil.
+	switch hasCalled := provider.ActorClient.Actor.Client.IsInitialized; {
+	case hasCalled == nil:
+		return ageUnknown, h.echo(ctx, actor)
+	case !*hasCalled:
+		return isFresh, nil
+	case host.HasCalled(ctx): // The hooks of this reset may have made the first call.
+		return ageUnknown, nil
+	}
+	return mayBeStale, nil
+}
+
+// echo returns nil if the app has an instance of the JavaScript SDK for the actor.
+func (h httpCallbacks) echo(ctx context.Context, actor Ref) error {
+	_, err := h.callMethod(ctx, actor, echoMethod, `["`+echoTimer+`"]`)
+	switch {
+	case host.HasEchoed(ctx):
+		return nil
+	case err == nil:
+		return errThrownValue
+	}
+	return err
+}
 
 // isThrownError reports whether a result is the response of the JavaScript SDK to an Error without properties of its own.
 func isThrownError(result error) bool {
@@ -67,10 +122,15 @@ func (h httpCallbacks) mayIgnoreUnknownCalls(ctx context.Context, result error) 
 	if h.knownJavaScript.Load() || unlessIgnored(result) != nil {
 		return false
 	}
+	return h.ping(ctx) == nil
+}
+
+// ping sends a request that runs no actor's code.
+func (h httpCallbacks) ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recognitionTimeout)
 	defer cancel()
 	_, err := h.request(ctx, &app.Request{Verb: http.MethodGet, Path: configPath, Header: http.Header{}}, configPath)
-	return err == nil
+	return err
 }
 
 // unlessIgnored returns the failure of a call if a closed port or a rate limit explains it, and else nil.

@@ -134,7 +134,12 @@ func (b *Block) oneReminder(ctx context.Context, o reminderOperation, actor Ref,
 	if err := checkSegment("name of the reminder", name); err != nil {
 		return nil, err
 	}
-	return b.allReminders(ctx, o, actor.Type, &actor.ID)
+	about, err := b.allReminders(ctx, o, actor.Type, &actor.ID)
+	if err != nil {
+		return nil, err
+	}
+	b.host.NoteCall(ctx, actor)
+	return about, nil
 }
 
 // allReminders checks a request about the reminders of an actor, or of a type if id is nil, and returns their metadata

@@ -28,8 +28,8 @@ type reply struct {
 type resetApp struct {
 	// cart is for the methods of a cart, other for those of any other type, and config for /dapr/config.
 	cart, other, config reply
-	// isActive makes a cart have the method getActorType.
-	isActive bool
+	// hasCalled is what the cart's state provider says about its calls of the sidecar. If it is empty, the cart has no provider.
+	hasCalled string
 	// parsed has the content types for which the app has a body parser.
 	parsed []string
 	// outage is how many of the first requests get 502.
@@ -51,8 +51,8 @@ func (a *resetApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		response = a.config
 	case r.Header.Get("Content-Encoding") != "" && slices.Contains(a.parsed, r.Header.Get("Content-Type")):
 		response = reply{http.StatusUnsupportedMediaType, "unsupported content encoding"}
-	case a.isActive && path.Base(r.URL.Path) == "getActorType":
-		response = reply{http.StatusOK, "Cart"}
+	case a.hasCalled != "" && path.Base(r.URL.Path) == "getStateProvider":
+		response = reply{http.StatusOK, `{"actorClient":{"actor":{"client":{"isInitialized":` + a.hasCalled + `}}}}`}
 	case strings.HasPrefix(r.URL.Path, "/actors/Cart/ada/method/"):
 		response = a.cart
 	}
@@ -88,7 +88,7 @@ func TestAResetLocksNoAppOut(t *testing.T) {
 	unknown, notFound := reply{http.StatusInternalServerError, `{"error":"unknown method"}`}, reply{http.StatusNotFound, ""}
 	unavailable, accepted := reply{http.StatusServiceUnavailable, ""}, reply{http.StatusOK, ""}
 	active, parsingAll := javaScriptSDK(thrownError), javaScriptSDK(thrownError)
-	active.isActive = true
+	active.hasCalled = "true"
 	parsingAll.parsed = append(parsingAll.parsed, unknownContentType)
 	for name, a := range map[string]*resetApp{
 		"the JavaScript SDK":                active,
@@ -104,6 +104,22 @@ func TestAResetLocksNoAppOut(t *testing.T) {
 		require.NoError(t, a.reset(t), name)
 		require.EqualValues(t, 1, a.deactivations.Load(), name)
 	}
+}
+
+func TestAnInstanceThatHasNotUsedItsStateStays(t *testing.T) {
+	a := javaScriptSDK(thrownError)
+	a.hasCalled = "false"
+	require.NoError(t, a.reset(t))
+	require.Zero(t, a.deactivations.Load())
+}
+
+func TestOnlyAnInstanceThatMayBeNewExplainsAClosedPort(t *testing.T) {
+	channel, err := app.New(app.Options{Port: 1, PortIsTaken: func() bool { return true }})
+	require.NoError(t, err)
+	defer channel.Close()
+	h, cart := httpCallbacks{app: channel}, Ref{Type: "Cart", ID: "ada"}
+	require.ErrorIs(t, h.drop(t.Context(), cart, ageUnknown), errCrashed)
+	require.NotErrorIs(t, h.drop(t.Context(), cart, mayBeStale), errCrashed, "a proxy may have ended")
 }
 
 func TestTheJavaScriptSDKNeverGetsTheDeactivationOfAFailedActor(t *testing.T) {

@@ -37,6 +37,7 @@ func (b *Block) CreateTimer(ctx context.Context, a Alarm, callback string) error
 	if err := b.checkTimer(a.Actor, a.Name); err != nil {
 		return err
 	}
+	b.host.NoteCall(ctx, a.Actor)
 	plan, err := schedule.ForTimer(a.DueTime, a.Period, a.TTL, b.o.Clock.Now())
 	if err != nil {
 		return errTimer(err)
@@ -120,10 +121,14 @@ func (t *timer) registered() Alarm {
 }
 
 // DeleteTimer ends a timer of this sidecar, if there is one with the name. A running firing goes on.
-func (b *Block) DeleteTimer(actor Ref, name string) error {
+func (b *Block) DeleteTimer(ctx context.Context, actor Ref, name string) error {
 	if err := b.checkTimer(actor, name); err != nil {
 		return err
 	}
+	if name == echoTimer {
+		b.host.NoteEcho(actor)
+	}
+	b.host.NoteCall(ctx, actor)
 	b.timers.remove(actor, name)
 	return nil
 }

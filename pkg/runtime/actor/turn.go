@@ -212,6 +212,11 @@ func (h handler) Deactivate(ctx context.Context, actor Ref, why host.Reason) err
 	err := send(h.o.Gate.Pass(ctx), actor)
 	h.noteRefusal(began, err)
 	h.metrics.deactivated(actor.Type, why, err)
+	if errors.Is(err, errCrashed) { // Further resets would crash the next process too.
+		h.log.Warn("the app has crashed while it deactivated an actor on which no method may have run: make sure that onDeactivate does not throw then",
+			"actor", actor.String())
+		h.host.AppEnded(h.declares)
+	}
 	if err != nil {
 		h.log.Debug("the app has not deactivated an actor", "actor", actor.String(), "error", err)
 	}

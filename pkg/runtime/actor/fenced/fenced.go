@@ -46,7 +46,7 @@ var _ Backend = (*state.Block)(nil)
 // state.ErrNoActorStore. It is safe for concurrent use.
 type Store struct {
 	backend Backend
-	// self is the identity of new activations. State.Abandon replaces it.
+	// self is the identity of new activations. State.Abandon and AppEnded replace it.
 	self   atomic.Pointer[sidecar]
 	marker marker
 }
@@ -72,19 +72,6 @@ func NewFor(b Backend, address, replica string) *Store {
 	s := &Store{backend: b}
 	s.self.Store(&self)
 	return s
-}
-
-// SetAppIsNew has no effect.
-//
-// Deprecated: Only a confirmed deactivation shows that an app has no stale instance. Call State.Reset after one.
-func (*Store) SetAppIsNew(func() bool) {}
-
-// Outlived reports whether the app may have a stale instance of an actor. It returns false if the store fails.
-//
-// Deprecated: Use State.Check, whose read also serves the claim.
-func (s *Store) Outlived(ctx context.Context, actorType, id string) bool {
-	activation := s.Activate(actorType, id, nil)
-	return activation.Check(ctx) == nil && activation.Freshness() == Stale
 }
 
 // Get reads a key without an activation. The value may be outdated at once. If the key has no value, the item's

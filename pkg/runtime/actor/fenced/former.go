@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -25,12 +26,19 @@ const (
 // sidecar identifies a run of a sidecar, which lasts until the process ends or abandons an activation.
 type sidecar struct {
 	Address string `json:"address"`
-	Run     string `json:"run"`
+	// Run is random. After Store.AppEnded, it begins with a prefix that all runs beside one process of the app share.
+	Run string `json:"run"`
 	// Replica identifies the app beside the sidecar. Pods have none, and older sidecars neither write nor keep it.
 	Replica string `json:"replica,omitempty"`
 }
 
 func newRun() string { return rand.Text()[:10] }
+
+// processSeparator ends the prefix of a run.
+const processSeparator = "."
+
+// process returns the prefix of the runs whose instances the app may have. It is empty unless the app is known to have ended.
+func (s sidecar) process() string { return s.Run[:strings.Index(s.Run, processSeparator)+1] }
 
 func (s sidecar) sameApp(other sidecar) bool {
 	if s.Replica != "" && other.Replica != "" {
@@ -98,13 +106,26 @@ func (s *State) Abandon() {
 	}
 	s.store.marker.suspect.Store(true)
 	next := *s.self
-	next.Run = newRun()
+	next.Run = s.self.process() + newRun()
 	s.store.self.CompareAndSwap(s.self, &next)
+}
+
+// AppEnded records that the app's process has ended, so that no earlier activation can have left a stale instance. The
+// caller must end the current activations, because their instances count as gone too. AppEnded does not block.
+func (s *Store) AppEnded() {
+	if !s.hasIdentity() {
+		return
+	}
+	next := *s.self.Load()
+	next.Run = newRun() + processSeparator + newRun()
+	s.self.Store(&next)
 }
 
 // judge sets the Freshness from an owner key that the activation has not written. s must be locked.
 func (s *State) judge(o owner) {
-	isEarlierRun := func(other sidecar) bool { return other.sameApp(*s.self) && other.Run != s.self.Run }
+	isEarlierRun := func(other sidecar) bool {
+		return other.sameApp(*s.self) && other.Run != s.self.Run && strings.HasPrefix(other.Run, s.self.process())
+	}
 	if s.hasForgotten(o) || !slices.ContainsFunc(o.Former, isEarlierRun) {
 		s.freshness.CompareAndSwap(uint32(Unknown), uint32(Fresh))
 		return

@@ -199,6 +199,24 @@ func (h *Host) Restarted(down time.Time, of func(actorType string) bool) {
 	}
 }
 
+// AppEnded is Restarted for an app whose process is known to have ended. It ends all activations of the types for which of is
+// true, and no actor is reset for a deactivation that this process has missed.
+func (h *Host) AppEnded(of func(actorType string) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.naming = namingUnknown // the app may have other code
+	h.o.State.AppEnded()
+	for name, t := range h.types {
+		if !of(name) {
+			continue
+		}
+		for _, m := range t.mailboxes {
+			m.known, m.remembered = false, false
+			h.end(m, Stopped)
+		}
+	}
+}
+
 // evict deactivates an actor that this sidecar may host no more. It returns nil if there is nothing to wait for.
 func (h *Host) evict(m *mailbox, why Reason, drain time.Duration) *ending {
 	if !m.active && len(m.running) == 0 && m.ending == nil {
@@ -380,6 +398,9 @@ func (h *Host) nextDue() *mailbox {
 // deactivate ends the activation of an actor. It releases the lock while it waits for the app or the store.
 func (h *Host) deactivate(m *mailbox) {
 	e, handler, wasActive := m.ending, m.of.handler, m.active
+	if e.disowned {
+		h.awaitUnwinding(m.instance.overrun)
+	}
 	m.instance.toldToDeactivate = cmp.Or(m.instance.toldToDeactivate, time.Now())
 	var forgotten, confirmed bool
 	if m.known || m.remembered && e.why == Idle {

@@ -108,7 +108,7 @@ func TestAMoveWaitsOnlyWhileDeactivationsEnd(t *testing.T) {
 				return nil
 			}
 			<-roundOver // as in a call of an actor that moves
-			assert.ErrorIs(t, s.TransactState(ctx, a, save("1")), fenced.ErrLost, "the next host may have it")
+			assert.NoError(t, s.TransactState(ctx, a, save("1")))
 			return nil
 		}
 		for _, id := range []string{"stuck", "3", "6"} {
@@ -120,6 +120,9 @@ func TestAMoveWaitsOnlyWhileDeactivationsEnd(t *testing.T) {
 		require.Equal(t, 10*time.Second, time.Since(began))
 		synctest.Wait()
 		require.Empty(t, s.List(""))
+		item, err := s.GetState(t.Context(), cart("stuck"), "n")
+		require.NoError(t, err)
+		require.Empty(t, item.Data, "the next host may have it")
 	})
 }
 

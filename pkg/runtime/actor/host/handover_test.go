@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
@@ -106,8 +105,9 @@ func TestAnAppThatHangsEndsTheHandover(t *testing.T) {
 	require.NoError(t, next.call(t.Context(), "1", "m"))
 	close(b.all)
 	eventually.True(t, func() bool { return len(b.List("")) == 1 }, "the deactivations end")
-	err, _ := b.saved.Load("1")
-	require.ErrorIs(t, err.(error), fenced.ErrLost, "the next host has the actor")
+	item, err := next.GetState(t.Context(), cart("1"), "n")
+	require.NoError(t, err)
+	require.Empty(t, item.Data, "the next host has the actor")
 }
 
 func TestASuccessorOutlastsItsPredecessor(t *testing.T) {

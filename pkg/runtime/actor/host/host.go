@@ -81,6 +81,7 @@ type Handler interface {
 	// wraps ErrNotRun, the app may remember an outdated state, so Deactivate is called again before the next turn.
 	// Unless the result Confirms the deactivation, Deactivate is called with the reason Stale when the actor returns from
 	// another host. The app may then not have the actor, and its writes are discarded, except during Activating.
+	// An instance that has cached no earlier state may stay.
 	Deactivate(ctx context.Context, a Actor, why Reason) error
 }
 

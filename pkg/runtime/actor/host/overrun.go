@@ -119,6 +119,20 @@ func (h *Host) limit(a Actor, o *overrun) {
 	close(o.over)
 }
 
+// awaitUnwinding gives an aborted method unwindTime to end, and releases the lock meanwhile. It is for a deactivation for which no
+// other host waits. The store may refuse all saves then, and only that of the deactivation hook can be discarded. o may be nil.
+func (h *Host) awaitUnwinding(o *overrun) {
+	if !o.mayRun() {
+		return
+	}
+	h.mu.Unlock()
+	defer h.mu.Lock()
+	select {
+	case <-o.ended:
+	case <-time.After(time.Until(o.began.Add(unwindTime))):
+	}
+}
+
 // noteLostSave records that a write of an actor's former instance was rejected.
 func (h *Host) noteLostSave(a Actor) {
 	h.mu.Lock()

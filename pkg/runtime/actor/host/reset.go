@@ -98,8 +98,8 @@ func (h *Host) check(turn context.Context, s *fenced.State) {
 	}
 }
 
-// reset makes the app forget the actor of a turn. Like a deactivation, it goes on if the actor moves, because the hooks that it
-// has begun still use the sidecar.
+// reset makes the app forget a stale instance of the actor of a turn. Like a deactivation, it goes on if the actor moves,
+// because the hooks that it has begun still use the sidecar.
 func (h *Host) reset(t *turn, s *fenced.State) error {
 	m, r := t.in, &reset{state: s}
 	h.mu.Lock()
@@ -112,9 +112,6 @@ func (h *Host) reset(t *turn, s *fenced.State) error {
 	defer h.mu.Unlock()
 	m.reset, m.discarded = nil, nil
 	if err := resetFailure(m.actor(), result); err != nil {
-		if r.isNew && !m.active { // its claim has taken the replica off the list, but the app may keep the instance
-			s.Abandon()
-		}
 		return err
 	}
 	m.known, m.remembered = false, false
@@ -124,7 +121,7 @@ func (h *Host) reset(t *turn, s *fenced.State) error {
 	return nil
 }
 
-// resetFailure returns nil if the result of a reset shows that the app has no instance of the actor.
+// resetFailure returns nil if the result of a reset shows that the app has no stale instance of the actor.
 func resetFailure(a Actor, result error) error {
 	switch {
 	case errors.Is(result, ErrActivation):

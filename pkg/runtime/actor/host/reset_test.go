@@ -229,6 +229,31 @@ func TestAClosedPortDoesNotShowThatTheAppHasForgotten(t *testing.T) {
 	})
 }
 
+func TestOnlyWhatTheRunningAppHasMissedNeedsAReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := staleReplica(t)
+		b := newReplica(t, a.cluster, "b")
+		a.must("2", "add")
+		a.counts.Clear()
+		a.AppEnded(func(string) bool { return true })
+		synctest.Wait()
+		b.must("2", "add")
+		b.moveAll()
+		require.Equal(t, 2, a.must("1", "get"))
+		require.Equal(t, 2, a.must("2", "get"))
+		require.Equal(t, []string{"2 add", "1 get", "2 get"}, a.seen())
+
+		for want := 3; want <= 4; want++ { // Each missed deactivation begins another run.
+			a.unreachable = app.ErrUnreachable
+			a.moveAll()
+			a.unreachable = nil
+			b.must("1", "add")
+			b.moveAll()
+			require.Equal(t, want, a.must("1", "get"))
+		}
+	})
+}
+
 func TestAnActorIsResetOnceEvenIfItUsesNoState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := staleReplica(t)

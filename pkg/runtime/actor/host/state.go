@@ -16,8 +16,11 @@ func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, e
 		return state.Item{}, err
 	}
 	name := turnIn(ctx, a)
-	if value, wasDiscarded := h.noteRead(a, name, key); wasDiscarded {
-		return state.Item{Key: key, Data: value}, nil
+	if name == "" {
+		h.NoteCall(ctx, a)
+		if value, wasDiscarded := h.discardedValue(a, key); wasDiscarded {
+			return state.Item{Key: key, Data: value}, nil
+		}
 	}
 	s := h.stateOfNewInstance(a, name)
 	if s == nil {
@@ -28,12 +31,16 @@ func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, e
 	}
 	h.noteNaming(a, name, false)
 	item, err := s.Get(ctx, key)
+	if errors.Is(err, fenced.ErrLost) && h.isDeactivating(a, name) { // The hook must not fail, and its writes are discarded.
+		return h.o.State.Get(ctx, a.Type, a.ID, key)
+	}
 	return item, h.checkLoss(a, s, err)
 }
 
 // TransactState executes all operations on the state of an actor, or none. It returns ErrNotActive unless the
 // actor is active on this sidecar. After fenced.ErrLost, the actor is deactivated before its next turn, unless the
-// write came from an earlier activation. The writes of a stale instance's hooks succeed without an effect.
+// write came from an earlier activation. The writes of a stale instance's hooks succeed without an effect, as do those
+// of the deactivation hook of an actor that the sidecar has lost.
 func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Operation) error {
 	if err := CheckActor(a); err != nil {
 		return err
@@ -61,7 +68,13 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
 		return err
 	}
-	if errors.Is(err, fenced.ErrLost) && h.discard(a, name, operations) { // only its claim has shown that the instance is stale
+	if !errors.Is(err, fenced.ErrLost) {
+		return err
+	}
+	if h.discard(a, name, operations) { // only its claim has shown that the instance is stale
+		return nil
+	}
+	if h.discardLost(a, name, operations) {
 		return nil
 	}
 	return h.checkLoss(a, s, err)
@@ -89,9 +102,7 @@ func (h *Host) newState(m *mailbox) (s *fenced.State) {
 // mayClaim returns nil if no later activation than that of s can exist. An actor that is being drained may still
 // claim, because its next host waits.
 func (h *Host) mayClaim(m *mailbox, s *fenced.State) error {
-	if err := h.mayContinue(); err != nil {
-		return err
-	}
+	unplaced := h.mayContinue()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	isBeingReset := m.reset != nil && m.reset.state == s
@@ -100,7 +111,7 @@ func (h *Host) mayClaim(m *mailbox, s *fenced.State) error {
 	if !isCurrent || mayHaveSuccessor {
 		return fmt.Errorf("%w: %s has moved", fenced.ErrLost, m.actor())
 	}
-	return nil
+	return unplaced
 }
 
 // checkLoss deactivates an actor if the error says that the store has refused its activation. It returns the error.

@@ -66,6 +66,9 @@ func (h *Host) runTurn(ctx context.Context, c *Call) (*app.Response, error) {
 		}
 	}
 	if err := h.activate(ctx, own, c.Actor, t); err != nil {
+		if t.state != nil { // A reset may have left a new instance in the app, whose claim has taken the replica off the list.
+			t.state.Abandon()
+		}
 		return nil, err
 	}
 	if t.wasReset {
