@@ -137,10 +137,6 @@ type Options struct {
 	// Authorize may refuse a call of an actor of this sidecar, before it enters the mailbox. It must not change the
 	// call. It may be nil.
 	Authorize func(ctx context.Context, c *Call) error
-	// ForgetsOutlived has no effect.
-	//
-	// Deprecated: The Host resets a stale actor of any type.
-	ForgetsOutlived func(actorType string) bool
 	// Unanswered is called when a call of another sidecar has ended without a response. It must not block, and may be nil.
 	Unanswered func(placementclient.Host)
 	// AllowsRetry reports whether the failure policy of a call's reminder allows any retry. It may block, and nil means yes.
