@@ -144,7 +144,7 @@ func TestSidecarsOfTwoUsers(t *testing.T) {
 	t.Parallel()
 	id := fmt.Sprintf("two-users-%d", os.Getpid())
 	start(t, id, rig.Given{Env: []string{"NAMESPACE=other", anyUser}, Args: []string{"--app-port", named(t, "found")}})
-	caller := start(t, id+"-caller", rig.Given{})
+	caller := start(t, id+"-caller", rig.Given{Env: []string{anyUser}})
 	found := func() bool { return caller.Call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "").Body == "found" }
 	if !found() && !multicastWorks(t) {
 		t.Skip("multicast does not work on this machine")
@@ -152,7 +152,7 @@ func TestSidecarsOfTwoUsers(t *testing.T) {
 	eventually.True(t, found, "the app is found") // one search takes only a second
 
 	start(t, id, rig.Given{Env: []string{anyUser}, Args: []string{"--app-port", named(t, "replica")}})
-	caller = start(t, id+"-caller", rig.Given{})
+	caller = start(t, id+"-caller", rig.Given{Env: []string{anyUser}})
 	eventually.True(t, func() bool {
 		turns := fmt.Sprint(found(), found(), found(), found())
 		return turns == "true false true false" || turns == "false true false true"

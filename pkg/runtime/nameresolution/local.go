@@ -25,7 +25,8 @@ import (
 const (
 	dirProperty     = "folder"
 	privateProperty = "private"
-	// multicastProperty is false in a Configuration whose apps use only the registry.
+	// multicastProperty is false in a Configuration whose apps use only the registry, and true in one whose apps search
+	// the network for every app that is not there.
 	multicastProperty = "multicast"
 )
 
@@ -41,8 +42,23 @@ const (
 	poll       = 20 * time.Millisecond
 )
 
-// adviceForOthers follows the error about an app that is not found.
-const adviceForOthers = "; for another user, machine or container, add DAPR_SAME_USER_ONLY=false and --dapr-listen-addresses"
+// One of these follows the error about an app that is not found.
+const (
+	adviceForOthers = "; for another user, machine or container, add DAPR_SAME_USER_ONLY=false and --dapr-listen-addresses"
+	adviceToSearch  = "; to search other users, machines and containers, set spec.nameResolution.configuration.multicast to true in the caller's Configuration"
+)
+
+// reach says which apps that are not in the registry are searched by multicast.
+type reach int
+
+const (
+	// reachAll is the user's choice.
+	reachAll reach = iota
+	// reachUnseen leaves out the apps that were in the registry before. Such an app has stopped, and whoever announces
+	// its ID is probably a colleague.
+	reachUnseen
+	reachNone
+)
 
 var (
 	errNotFound = errors.New("no running app has this ID")
@@ -51,8 +67,8 @@ var (
 
 // NewLocal returns the default resolver outside Kubernetes. It searches in the
 // registry of this machine (see package instances). Apps that are not there are
-// searched by multicast DNS, as Dapr does: they may belong to another user or run on
-// another machine. It returns the instances of an app in turn.
+// searched by multicast DNS, unless the sidecar is private or has found them there
+// before. It returns the instances of an app in turn.
 func NewLocal(log *slog.Logger) Resolver { return newLocal(log) }
 
 func newLocal(log *slog.Logger) *local {
@@ -60,13 +76,12 @@ func newLocal(log *slog.Logger) *local {
 }
 
 type local struct {
-	dir       string // empty if the user has no home directory
-	log       *slog.Logger
-	clock     func() time.Time
-	browse    browser
-	announcer Resolver // nil if this sidecar is not announced by multicast
-	// onlyRegistry turns multicast off.
-	onlyRegistry bool
+	dir          string // empty if the user has no home directory
+	log          *slog.Logger
+	clock        func() time.Time
+	browse       browser
+	announcer    Resolver // nil if this sidecar is not announced by multicast
+	reach        reach
 	refusedQuery sync.Once
 
 	cache    sync.Map   // of key to *sidecars
@@ -98,18 +113,35 @@ func (r *local) Init(ctx context.Context, md contrib.Metadata) error {
 		}
 		r.dir = dir
 	}
-	if c, ok := md.Configuration.(map[string]any); ok {
-		r.onlyRegistry = fmt.Sprint(c[multicastProperty]) == "false"
-	}
+	private := md.Properties[privateProperty] != ""
+	r.reach = reachOf(md.Configuration, private)
 	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
-	if md.Properties[privateProperty] == "" && !r.onlyRegistry {
+	if !private && r.reach != reachNone {
 		if err := r.announce(ctx, md); err != nil {
 			r.log.Warn("sidecars of other users and machines cannot find this one, because multicast DNS does not work: " + err.Error())
 		}
 	}
 	return nil
+}
+
+func reachOf(configuration any, private bool) reach {
+	settings, _ := configuration.(map[string]any)
+	switch written := fmt.Sprint(settings[multicastProperty]); {
+	case written == "true":
+		return reachAll
+	case written == "false", private:
+		return reachNone
+	}
+	return reachUnseen
+}
+
+// searchesNetwork reports whether an app that is not in the registry is searched by multicast.
+func (r *local) searchesNetwork(k key) bool {
+	before := r.cached(k)
+	hasRunHere := before != nil && !before.byMulticast
+	return r.reach == reachAll || r.reach == reachUnseen && !hasRunHere
 }
 
 func (r *local) announce(ctx context.Context, md contrib.Metadata) error {
@@ -152,12 +184,17 @@ func (r *local) Resolve(ctx context.Context, req contrib.ResolveRequest) (Sideca
 func (r *local) search(k key) (*sidecars, error) {
 	timeout := time.After(searchTime)
 	responses := new(gathering) // started when the first registry lookup finds nothing
+	onNetwork := r.searchesNetwork(k)
+	advice := adviceToSearch
+	if onNetwork {
+		advice = adviceForOthers
+	}
 	for {
 		found, err := r.registered(k)
 		if len(found) > 0 {
 			return r.store(k, &sidecars{found: found, expires: r.clock().Add(cacheTime)}), nil
 		}
-		if responses.ready == nil && !r.onlyRegistry {
+		if responses.ready == nil && onNetwork {
 			responses = r.gather(k.appID, r.lastResponders(k))
 		}
 		select {
@@ -169,7 +206,7 @@ func (r *local) search(k key) (*sidecars, error) {
 		if s := r.publish(k, responses); s != nil {
 			return s, nil
 		}
-		err = fmt.Errorf("couldn't find service: %s: %w: start it with `dapr run --app-id %[1]s`"+adviceForOthers, k.appID, cmp.Or(err, errNotFound))
+		err = fmt.Errorf("couldn't find service: %s: %w: start it with `dapr run --app-id %[1]s`%[3]s", k.appID, cmp.Or(err, errNotFound), advice)
 		if r.cached(k) != nil && errors.Is(err, errNotFound) { // the code lets the caller try again, because the app may restart
 			err = status.Error(codes.Unavailable, err.Error())
 		}

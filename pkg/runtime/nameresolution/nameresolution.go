@@ -71,7 +71,7 @@ type Options struct {
 	// instances).
 	Folder string
 	// Private is true if only sidecars of the same user may call this one. Then the
-	// driver "local" does not announce it by multicast.
+	// driver "local" does not announce it by multicast, and searches the network only if its settings say so.
 	Private bool
 }
 

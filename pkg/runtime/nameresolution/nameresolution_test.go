@@ -137,6 +137,44 @@ func TestLocalWithoutMulticast(t *testing.T) {
 	})
 }
 
+func TestWhichAppsAreSearchedOnTheNetwork(t *testing.T) {
+	multicast := map[string]any{"multicast": true}
+	for name, tt := range map[string]struct {
+		o               Options
+		unseen, stopped bool
+	}{
+		"public":                 {o: Options{Driver: "local"}, unseen: true},
+		"private":                {o: Options{Driver: "local", Private: true}},
+		"public with multicast":  {o: Options{Driver: "local", Configuration: multicast}, unseen: true, stopped: true},
+		"private with multicast": {o: Options{Driver: "local", Private: true, Configuration: multicast}, unseen: true, stopped: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tt.o.Folder = t.TempDir()
+			resolver, err := Open(t.Context(), tt.o, telemetry.Discard())
+			require.NoError(t, err)
+			r := resolver.(*local)
+			r.browse = func(_ context.Context, _ string, _ []string, found func(string)) error {
+				found("colleague:1")
+				return nil
+			}
+			own, err := instances.Register(tt.o.Folder, instances.Instance{AppID: "stopped", PID: 1, Address: "127.0.0.1:1"})
+			require.NoError(t, err)
+			require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "stopped"))
+			require.NoError(t, own.Close())
+			time.Sleep(2 * cacheTime)
+
+			for appID, searched := range map[string]bool{"unseen": tt.unseen, "stopped": tt.stopped} {
+				address, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: appID})
+				if searched {
+					require.Equal(t, "colleague:1", address, "%s: %s", name, appID)
+				} else {
+					require.ErrorContains(t, err, "multicast to true", "%s: %s", name, appID)
+				}
+			}
+		})
+	}
+}
+
 func TestResolveReturnsTheSecret(t *testing.T) {
 	dir := t.TempDir()
 	r, err := instances.Register(dir, instances.Instance{AppID: "a", Address: "127.0.0.1:1", Secret: "s", PID: 1})
