@@ -57,6 +57,9 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 	if len(l.http) == 0 {
 		return l, fmt.Errorf("--dapr-listen-addresses %q: this machine has none of these addresses", o.ListenAddresses)
 	}
+	if err := o.checkUsersAreKnown(l.http[0]); err != nil {
+		return l, err
+	}
 	if l.internal, err = listen("internal", o.InternalAddress, o.InternalPort, "--dapr-internal-grpc-port"); err != nil {
 		return l, err
 	}

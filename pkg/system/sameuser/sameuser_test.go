@@ -41,7 +41,7 @@ func TestOtherUsersAreRefused(t *testing.T) {
 		defer l.Close()
 		refused := make(chan int, 2)
 		go func() {
-			own := sameuser.ReportingListener(l, func(user int) { refused <- user })
+			own := sameuser.Guard{Refused: func(user int) { refused <- user }}.Listener(l)
 			for {
 				conn, err := own.Accept()
 				if err != nil {
@@ -77,7 +77,7 @@ func TestClientsThatHaveLeftAreRefused(t *testing.T) {
 	here, err := net.Dial("tcp", l.Addr().String())
 	require.NoError(t, err)
 	defer here.Close()
-	conn, err := sameuser.ReportingListener(l, func(user int) { t.Errorf("the user %d is blamed", user) }).Accept()
+	conn, err := sameuser.Guard{Refused: func(user int) { t.Errorf("the user %d is blamed", user) }}.Listener(l).Accept()
 	require.NoError(t, err)
 	defer conn.Close()
 	require.Equal(t, here.LocalAddr().String(), conn.RemoteAddr().String())

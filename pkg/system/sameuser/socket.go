@@ -1,6 +1,7 @@
 package sameuser
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,20 +15,23 @@ func CheckServer(conn net.Conn) error {
 	if !ok {
 		return fmt.Errorf("%s is not a unix domain socket", conn.RemoteAddr().Network())
 	}
-	raw, err := unix.SyscallConn()
+	user, err := peerOf(unix)
 	if err != nil {
 		return err
 	}
-	user, me := 0, os.Getuid()
-	var ownerErr error
-	err = raw.Control(func(fd uintptr) { user, ownerErr = serverOf(int(fd)) })
-	switch {
-	case err != nil:
-		return err
-	case ownerErr != nil:
-		return ownerErr
-	case user != 0 && user != me:
+	if me := os.Getuid(); user != 0 && user != me {
 		return fmt.Errorf("the program that listens there belongs to user %d, and this one to user %d", user, me)
 	}
 	return nil
+}
+
+// peerOf returns the user of the program at the other end of a socket.
+func peerOf(conn *net.UnixConn) (user int, _ error) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var peerErr error
+	err = raw.Control(func(fd uintptr) { user, peerErr = peerUser(int(fd)) })
+	return user, errors.Join(err, peerErr)
 }

@@ -2,11 +2,11 @@ package sameuser
 
 import "syscall"
 
-// serverOf returns the user of the program that listens at the other end of the socket.
-func serverOf(fd int) (int, error) {
-	server, err := syscall.GetsockoptUcred(fd, syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+// peerUser returns the user of the program at the other end of the socket.
+func peerUser(fd int) (int, error) {
+	peer, err := syscall.GetsockoptUcred(fd, syscall.SOL_SOCKET, syscall.SO_PEERCRED)
 	if err != nil {
 		return 0, err
 	}
-	return int(server.Uid), nil
+	return int(peer.Uid), nil
 }

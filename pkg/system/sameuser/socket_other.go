@@ -4,4 +4,4 @@ package sameuser
 
 import "os"
 
-func serverOf(int) (int, error) { return os.Getuid(), nil }
+func peerUser(int) (int, error) { return os.Getuid(), nil }

@@ -38,6 +38,7 @@ const (
 
 // serveAPI serves the local ports until ctx ends. Only programs of the same user may use them, and no website.
 func (s *Session) serveAPI(ctx context.Context) {
+	guard := sameuser.Guard{Advice: `it acts in the cluster, so run the app as the user of "dapr run --join"`}
 	for grpc, listeners := range map[bool][]net.Listener{false: s.o.HTTP, true: s.o.GRPC} {
 		server := &http.Server{
 			Handler: apiPort{s, grpc}, BaseContext: func(net.Listener) context.Context { return ctx },
@@ -49,7 +50,7 @@ func (s *Session) serveAPI(ctx context.Context) {
 		context.AfterFunc(ctx, func() { server.Close() })
 		for _, l := range listeners {
 			s.running.Go(func() {
-				s.fail(fmt.Errorf("serve the Dapr API on %s: %w", l.Addr(), server.Serve(sameuser.Listener(l))))
+				s.fail(fmt.Errorf("serve the Dapr API on %s: %w", l.Addr(), server.Serve(guard.Listener(l))))
 			})
 		}
 	}

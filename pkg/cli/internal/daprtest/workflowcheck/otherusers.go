@@ -24,7 +24,7 @@ type otherUsers struct {
 
 // refuse returns l without the connections of other users.
 func (o *otherUsers) refuse(l net.Listener) net.Listener {
-	return sameuser.ReportingListener(l, func(user int) {
+	count := func(user int) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.refusals++
@@ -32,7 +32,8 @@ func (o *otherUsers) refuse(l net.Listener) net.Listener {
 		if o.refusals == maxRefusals && o.tooMany != nil {
 			close(o.tooMany)
 		}
-	})
+	}
+	return sameuser.Guard{Refused: count}.Listener(l)
 }
 
 // watch begins a new count, and returns a channel that is closed after maxRefusals.
