@@ -82,10 +82,11 @@ async function run(browser) {
     if (new URL(request.url()).hostname !== "127.0.0.1") complaints.push(`loads ${request.url()}`);
   });
   await page.goto(url);
+  const overview = page.url(); // the token leads there, below a random path
 
   /** Opens a view, such as "app?id=shop", and waits for its parts. */
   async function open(link) {
-    await page.goto(new URL(link || "./", url).href);
+    await page.goto(new URL(link || "./", overview).href);
     await page.waitForFunction(() => !document.querySelector("[aria-busy]"));
   }
 

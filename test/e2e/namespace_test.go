@@ -206,16 +206,18 @@ func dashboardPage(t *testing.T, cmd *exec.Cmd, page string) string {
 	}()
 	var address []string
 	for lines := bufio.NewScanner(out); address == nil && lines.Scan(); {
-		address = regexp.MustCompile(`(http://\S+/)\?token=\w+`).FindStringSubmatch(lines.Text())
+		address = regexp.MustCompile(`http://\S+/\?token=\w+`).FindStringSubmatch(lines.Text())
 	}
 	require.NotNil(t, address, "the command prints its address")
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{}}
 	var body []byte
-	for _, link := range []string{address[0], address[1] + page} {
-		res, err := browser.Get(link)
+	base := ""
+	for _, link := range []string{address[0], page} {
+		res, err := browser.Get(base + link)
 		require.NoError(t, err)
+		base = res.Request.URL.String() // the token leads to the overview, below a random path
 		body, err = io.ReadAll(res.Body)
 		res.Body.Close()
 		require.NoError(t, err)

@@ -36,6 +36,10 @@ func (c cluster) openDashboard(t *testing.T) browser {
 	require.NoError(t, err)
 	b := browser{&http.Client{Jar: jar, Transport: &http.Transport{}}, t, address[1]}
 	b.shows(address[2], "Read-only")
+	res, err := b.Get(b.address + address[2])
+	require.NoError(t, err)
+	res.Body.Close()
+	b.address = res.Request.URL.String() // the token leads to the overview, below a random path
 	return b
 }
 

@@ -70,7 +70,7 @@ func (r *request) AppURL(sidecars []traffic.Sidecar) string {
 	}
 	host := strings.Trim(s.Metadata.AppHost, "[]")
 	if slices.Contains([]string{"", "0.0.0.0", "127.0.0.1"}, host) {
-		host = "localhost" // A browser would send the dashboard's cookie to any port of 127.0.0.1.
+		host = "localhost"
 	}
 	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(s.AppPort))
 }

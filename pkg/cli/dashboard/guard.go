@@ -53,15 +53,15 @@ func ownHost(r *http.Request) bool {
 
 // admitted reports whether the request has the cookie. It responds to all others, and those with a token.
 func (s *Server) admitted(w http.ResponseWriter, r *http.Request) bool {
-	// Cookies know no ports, and two dashboards may run at once.
+	// The port tells apart the cookies of two dashboards for a client that ignores their paths.
 	name := "dapr-dashboard-" + (&url.URL{Host: r.Host}).Port()
 	query := r.URL.Query()
 	token := query.Get("token")
 	if r.Method == http.MethodGet && (same(token, s.token) || same(token, s.ticket) && !s.ticketUsed.Swap(true)) {
 		// With Strict, a link from a terminal that runs in a browser would lose the cookie in the redirect.
-		http.SetCookie(w, &http.Cookie{Name: name, Value: s.session, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode})
+		http.SetCookie(w, &http.Cookie{Name: name, Value: s.session, Path: s.prefix + "/", HttpOnly: true, SameSite: http.SameSiteLaxMode})
 		query.Del("token")
-		target := url.URL{Path: "/" + strings.TrimLeft(r.URL.Path, `/\`), RawQuery: query.Encode()}
+		target := url.URL{Path: s.prefix + "/" + strings.TrimLeft(r.URL.Path, `/\`), RawQuery: query.Encode()}
 		http.Redirect(w, r, target.String(), http.StatusSeeOther)
 		return false
 	}

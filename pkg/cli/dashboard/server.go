@@ -4,8 +4,8 @@
 // that change follow the page as server-sent events, so nothing is asked while no page is open. An action is a
 // POST that works as a plain form. The logic of both is in the packages that the commands call.
 //
-// Each URL is one path segment and a query, and links are relative. So they keep the prefix /ns/NAME/, which
-// chooses another namespace.
+// Each URL is one path segment and a query, and links are relative. So they keep the server's random prefix, and
+// the prefix /ns/NAME/, which chooses another namespace.
 package dashboard
 
 import (
@@ -32,6 +32,8 @@ const (
 	headerTimeout = 10 * time.Second
 	// idleTimeout ends a connection that has no request, or whose browser does not read an event.
 	idleTimeout = 2 * time.Minute
+	// prefixLength is the number of random characters in the path of a page. Each has 5 bits.
+	prefixLength = 16
 )
 
 //go:embed assets templates
@@ -60,16 +62,20 @@ type Server struct {
 	// token and ticket are exchanged for a cookie with the value session. The ticket works once.
 	token, ticket, session string
 	ticketUsed             atomic.Bool
+	// prefix is the random first segment of every page's path, with the slash before it. A browser sends a cookie to all
+	// ports of a host, so only the cookie's path keeps it from other servers.
+	prefix string
 }
 
 // New returns a server with a new token.
 func New(src source.Source, o Options) *Server {
 	s := &Server{source: src, options: o, mux: http.NewServeMux(), token: rand.Text(), ticket: rand.Text(), session: rand.Text()}
+	s.prefix = "/" + strings.ToLower(rand.Text()[:prefixLength])
 	s.parseTemplates()
 	s.mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
-		s.refuse(w, http.StatusNotFound, notice{Title: "Page not found", Text: "Check the URL, or go to the overview.", Link: "/", Label: "Overview"})
+		s.refuse(w, http.StatusNotFound, notice{Title: "Page not found", Text: "Check the URL, or go to the overview.", Link: s.prefix + "/", Label: "Overview"})
 	})
-	s.mux.HandleFunc("GET /namespace", chooseNamespace)
+	s.mux.HandleFunc("GET /namespace", s.chooseNamespace)
 
 	// The menu has this order.
 	s.addOverview()
@@ -88,7 +94,8 @@ func New(src source.Source, o Options) *Server {
 // Path returns the path and query that let a browser in.
 func (s *Server) Path() string { return "/?token=" + s.token }
 
-// PathForOneUse is like Path, but works only once. It is for the arguments of a browser, which other users can read.
+// PathForOneUse is like Path, but works only once. It is for the arguments of a browser, which other users can read. So it
+// must not have the prefix either.
 func (s *Server) PathForOneUse() string { return "/?token=" + s.ticket }
 
 // Serve responds to requests until ctx ends.
@@ -113,6 +120,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.ServeFileFS(w, r, assets(), strings.TrimPrefix(name, "assets/")) // they have no secret, and the refusals need them
 		return
 	}
+	if strings.HasPrefix(r.URL.Path, s.prefix+"/") {
+		http.StripPrefix(s.prefix, http.HandlerFunc(s.servePage)).ServeHTTP(w, r)
+		return
+	}
+	s.servePage(w, r) // a browser sends no cookie here, so only a token lets it in
+}
+
+// servePage serves a request whose path is without the prefix.
+func (s *Server) servePage(w http.ResponseWriter, r *http.Request) {
 	if !s.admitted(w, r) {
 		return
 	}
@@ -129,10 +145,10 @@ type namespaceKey struct{}
 var namespacePrefix = regexp.MustCompile(`^/ns/([A-Za-z0-9][\w.-]{0,62})/`)
 
 // chooseNamespace is the target of the form in the frame.
-func chooseNamespace(w http.ResponseWriter, r *http.Request) {
+func (s *Server) chooseNamespace(w http.ResponseWriter, r *http.Request) {
 	target := namespacePrefix.FindString("/ns/" + r.URL.Query().Get("name") + "/")
 	if target == "" {
 		target = "/"
 	}
-	http.Redirect(w, r, target, http.StatusSeeOther)
+	http.Redirect(w, r, s.prefix+target, http.StatusSeeOther)
 }

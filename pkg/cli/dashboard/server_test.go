@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
 	"strings"
@@ -34,9 +35,9 @@ func newTestServer(tb testing.TB, o Options) *Server {
 
 // call sends a request with the cookie. It posts the form if there is one. headers are pairs.
 func call(s *Server, target string, form url.Values, headers ...string) *httptest.ResponseRecorder {
-	r := httptest.NewRequest(http.MethodGet, testOrigin+target, nil)
+	r := httptest.NewRequest(http.MethodGet, testOrigin+s.prefix+target, nil)
 	if form != nil {
-		r = httptest.NewRequest(http.MethodPost, testOrigin+target, strings.NewReader(form.Encode()))
+		r = httptest.NewRequest(http.MethodPost, testOrigin+s.prefix+target, strings.NewReader(form.Encode()))
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	r.Header.Set("Cookie", "dapr-dashboard-8080="+s.session)
@@ -59,12 +60,49 @@ func TestTokenBecomesCookie(t *testing.T) {
 	assert.Equal(t, http.StatusUnauthorized, call(s, "/app-stop?token="+s.token, url.Values{}, "Cookie", "").Code)
 
 	w := call(s, "//elsewhere.example/app?id=a&token="+s.token, nil, "Cookie", "")
-	assert.Equal(t, "/elsewhere.example/app?id=a", w.Header().Get("Location"))
-	assert.Equal(t, "dapr-dashboard-8080="+s.session+"; Path=/; HttpOnly; SameSite=Lax", w.Header().Get("Set-Cookie"))
+	assert.Equal(t, s.prefix+"/elsewhere.example/app?id=a", w.Header().Get("Location"))
+	assert.Equal(t, "dapr-dashboard-8080="+s.session+"; Path="+s.prefix+"/; HttpOnly; SameSite=Lax", w.Header().Get("Set-Cookie"))
 	assert.Equal(t, http.StatusSeeOther, call(s, s.Path(), nil, "Cookie", "").Code, "a second browser")
 
 	assert.Equal(t, http.StatusSeeOther, call(s, s.PathForOneUse(), nil, "Cookie", "").Code)
 	assert.Equal(t, http.StatusUnauthorized, call(s, s.PathForOneUse(), nil, "Cookie", "").Code)
+}
+
+func TestOtherServersDoNotGetTheCookie(t *testing.T) {
+	s := newTestServer(t, Options{})
+	dashboard := httptest.NewServer(s)
+	defer dashboard.Close()
+	app := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { assert.Empty(t, r.Cookies(), r.URL) }))
+	defer app.Close()
+	jar, err := cookiejar.New(nil)
+	require.NoError(t, err)
+	browser := &http.Client{Jar: jar, Transport: dashboard.Client().Transport}
+	open := func(from *url.URL, link string, status int) (*url.URL, string) {
+		to, err := from.Parse(link)
+		require.NoError(t, err)
+		res, err := browser.Get(to.String())
+		require.NoError(t, err)
+		defer res.Body.Close()
+		require.Equal(t, status, res.StatusCode, link)
+		body, err := io.ReadAll(res.Body)
+		require.NoError(t, err)
+		return res.Request.URL, string(body)
+	}
+
+	overview, _ := open(new(url.URL), dashboard.URL+s.Path(), http.StatusOK)
+	for _, link := range []string{"/", "/app?id=a", "/ns/shop/"} {
+		open(overview, app.URL+link, http.StatusOK)
+		_, refusal := open(overview, link, http.StatusUnauthorized)
+		assert.NotContains(t, refusal, s.prefix, "whoever knows the path can lead the browser there")
+	}
+	assert.NotEqual(t, s.prefix, newTestServer(t, Options{}).prefix)
+
+	shop, _ := open(overview, "namespace?name=shop", http.StatusOK)
+	assert.Equal(t, s.prefix+"/ns/shop/", shop.Path)
+	other, _ := open(shop, "namespace?name=other", http.StatusOK)
+	assert.Equal(t, s.prefix+"/ns/other/", other.Path)
+	_, missing := open(shop, "no/such/page", http.StatusNotFound)
+	assert.Contains(t, missing, `href="`+s.prefix+`/"`)
 }
 
 func TestForeignRequests(t *testing.T) {

@@ -8,7 +8,7 @@ export default async ({ page, open, dapr, order, start, until }) => {
   await dapr("stop", "-f", ".");
   const { match: url, stop } = await start(/http:\S+(?=\n)/, "dashboard", "--port", "0", "--kept", "--read-only");
   await page.goto(url);
-  await open(new URL("app?id=payment", url).href);
+  await open(new URL("app?id=payment", page.url()).href);
   await page.locator(".log").getByText("Order kept costs 20").first().waitFor();
   await page.getByRole("row", { name: /statestore state\..* Loaded/ }).waitFor();
   assert.ok(await page.getByRole("button", { name: "Invoke" }).isDisabled());

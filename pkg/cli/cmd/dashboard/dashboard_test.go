@@ -55,7 +55,9 @@ func TestClusterIsReadOnlyByDefault(t *testing.T) {
 		res, err := browser.Get(address[1] + "/app" + address[2])
 		require.NoError(t, err)
 		res.Body.Close()
-		res, err = browser.PostForm(address[1]+"/app-restart?id=shop", nil) // it only asks
+		action, err := res.Request.URL.Parse("app-restart?id=shop")
+		require.NoError(t, err)
+		res, err = browser.PostForm(action.String(), nil) // it only asks
 		require.NoError(t, err)
 		res.Body.Close()
 		assert.Equal(t, want, res.StatusCode, flag)
