@@ -36,9 +36,10 @@ const daprdEnvironment = `
 | ` + "`DAPR_TRUST_ANCHORS`" + ` | trusted root certificates in PEM format, for ` + "`--enable-mtls`" + ` |
 | ` + "`DAPR_SENTRY_TOKEN_FILE`" + ` | file with the token for the certificate authority, for ` + "`--enable-mtls`" + ` |
 | ` + "`NAMESPACE`" + ` | namespace of the app |
+| ` + "`DAPR_ISOLATED_PROJECT`" + ` | if true, the namespace is that of a project, to which [rules for the namespace default](security.md#namespaces-and-trust-domains) apply too; set by ` + "`dapr run`" + ` |
 | ` + "`POD_NAME`" + ` | value of ` + "`{podName}`" + ` in the metadata of a component |
 | ` + "`DAPR_ENV_KEYS`" + ` | names of the variables that ` + "`envRef`" + ` may use, separated by spaces; set by the injector |
-| ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses calls from sidecars of other users and machines, and from [websites](security.md#websites). ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
+| ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses [other users](security.md#other-users), the sidecars of other machines and [websites](security.md#websites), and turns mDNS off. ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
 | ` + "`DAPR_APP_RESTART_CHECK`" + ` | how the sidecar [notices a restart of its app](sidecar.md#restarts-of-the-app): ` + "`calls`, `port`" + ` or ` + "`periodic`" + ` |
 | ` + "`DAPR_APP_OWNER_PID`" + ` | the process that starts and ends the app, which therefore has no actors from an earlier run; set by ` + "`dapr run`" + ` |
 | ` + "`DAPR_POD_MEMORY_LIMIT`" + ` | a pod-level memory limit in bytes, of which the sidecar [takes a share](limits.md#memory-limit); set by the injector |

@@ -223,9 +223,9 @@ type AccessPolicy struct {
 	// DefaultAction is either allow or deny. It applies to calls that match no operation.
 	// Default: accessControl.defaultAction.
 	DefaultAction string `json:"defaultAction,omitempty"`
-	// TrustDomain is the trust domain of the calling app. Default: public.
+	// TrustDomain is the trust domain of the calling app. Default: accessControl.trustDomain or public.
 	TrustDomain string `json:"trustDomain,omitempty"`
-	// Namespace is the namespace of the calling app. Default: default.
+	// Namespace is the namespace of the calling app. Default: the sidecar's own.
 	Namespace string `json:"namespace,omitempty"`
 	// Operations allow or deny individual methods.
 	Operations []AccessOperation `json:"operations,omitempty"`

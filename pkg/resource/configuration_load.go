@@ -46,7 +46,6 @@ func LoadConfigurationWith(lookupEnv func(string) (string, bool), files ...strin
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	merged.setPolicyDefaults()
 	return merged, nil
 }
 
@@ -57,7 +56,6 @@ func ParseConfiguration(name string, data []byte) (*Configuration, error) {
 	if err := c.merge(name, data); err != nil {
 		return nil, err
 	}
-	c.setPolicyDefaults()
 	return c, nil
 }
 
@@ -83,18 +81,6 @@ func (c *Configuration) merge(file string, data []byte) error {
 		return &Error{File: file, Message: "the file contains no Configuration (apiVersion: dapr.io/v1alpha1, kind: Configuration)"}
 	}
 	return join(mistakes)
-}
-
-func (c *Configuration) setPolicyDefaults() {
-	for i := range c.Spec.AccessControl.Policies {
-		p := &c.Spec.AccessControl.Policies[i]
-		if p.TrustDomain == "" {
-			p.TrustDomain = "public"
-		}
-		if p.Namespace == "" {
-			p.Namespace = "default"
-		}
-	}
 }
 
 // FeatureEnabled reports whether a feature is on.

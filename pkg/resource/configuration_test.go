@@ -51,7 +51,7 @@ func TestConfigurationHasEveryField(t *testing.T) {
 	assert.Equal(t, []int{1, 10, 100}, c.Metrics().LatencyDistributionBuckets)
 	assert.False(t, *c.Metrics().HTTP.IncreasedCardinality)
 	assert.Equal(t, "public", c.Spec.AccessControl.Policies[0].TrustDomain)
-	assert.Equal(t, "default", c.Spec.AccessControl.Policies[0].Namespace)
+	assert.Equal(t, "shop", c.Spec.AccessControl.Policies[0].Namespace)
 	assert.False(t, c.FeatureEnabled("HotReload"))
 	assert.True(t, c.FeatureEnabled("ActorStateTTL"))
 	assert.Equal(t, []string{"ActorStateTTL", "WorkflowsRemoteActivityReminder"}, c.EnabledFeatures())

@@ -3,6 +3,7 @@ package resource
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 
@@ -18,10 +19,14 @@ type Filter struct {
 	Namespace string
 	// AllApps also selects the resources whose scopes lack AppID.
 	AllApps bool
+	// PoliciesOfAllNamespaces also selects the WorkflowAccessPolicies that name another namespace. It is for a project,
+	// whose files cannot know the namespace in which its apps run.
+	PoliciesOfAllNamespaces bool
 }
 
 func (f Filter) accepts(h *Header) bool {
-	return (f.AllApps || h.InScope(f.AppID)) && h.InNamespace(f.Namespace)
+	anyNamespace := f.PoliciesOfAllNamespaces && h.Kind == KindWorkflowAccessPolicy
+	return (f.AllApps || h.InScope(f.AppID)) && (anyNamespace || h.InNamespace(f.Namespace))
 }
 
 // LoadFolders reads the .yaml and .yml files in the directories, sorted by name, but
@@ -83,9 +88,17 @@ func readDirs(dirs []string, f Filter) (Loaded, error) {
 }
 
 func parseFile(file string) (_ []document, text []byte) {
-	text, err := textfile.Read(file)
+	data, err := textfile.ReadRaw(file)
 	if err != nil {
-		return []document{{errs: []*Error{unreadable(file, err)}}}, nil
+		doc := document{errs: []*Error{unreadable(file, err)}}
+		if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) { // nothing says that the file has no policy
+			asPolicy(doc.errs)
+		}
+		return []document{doc}, nil
+	}
+	text, err = textfile.Decode(data)
+	if err != nil {
+		return []document{unparsed(data, unreadable(file, err))}, nil
 	}
 	return parse(file, text, ""), text
 }

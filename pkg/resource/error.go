@@ -17,7 +17,7 @@ type Error struct {
 	// Line counts from 1. It is 0 if the mistake concerns the whole file.
 	Line int
 	// Kind and Name identify the resource. They are empty if the document could not be
-	// read that far.
+	// read that far, except that Kind is set for a document that may be a WorkflowAccessPolicy.
 	Kind, Name string
 	// Field is the path of the field, such as "spec.metadata[2].name". It is empty
 	// if the mistake concerns the whole document.
@@ -44,6 +44,9 @@ func (e *Error) Error() string {
 		b.WriteString(e.Field + ": ")
 	}
 	b.WriteString(e.Message)
+	if e.Kind == KindWorkflowAccessPolicy && !e.Harmless {
+		b.WriteString(" (so an empty WorkflowAccessPolicy takes its place, which allows nothing)")
+	}
 	return printable.Line(b.String())
 }
 
@@ -56,7 +59,7 @@ func repeatedKeys(file string, doc yamlfile.Document) []*Error {
 	var mistakes []*Error
 	for i, w := range doc.Warnings {
 		e := fromYAML(file, w)
-		e.Harmless = !holds(e.Field, doc.Replaced[i], isProtection)
+		e.Harmless = !holds(e.Field, doc.Replaced[i], isProtection) && e.Field != "scopes"
 		mistakes = append(mistakes, e)
 	}
 	return mistakes

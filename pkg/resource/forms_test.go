@@ -17,7 +17,7 @@ func TestWarnings(t *testing.T) {
 	for more, want := range map[string]string{
 		"  replicas: 3\n":                      "f.yaml:7: spec.replicas: unknown field",
 		"  tpye: a\n":                          "f.yaml:7: spec.tpye: unknown field; did you mean type?",
-		"  scopes: [a]\n":                      "f.yaml:7: spec.scopes: unknown field; did you mean the top-level scopes, beside spec?",
+		"  auth: {}\n":                         "f.yaml:7: spec.auth: unknown field; did you mean the top-level auth, beside spec?",
 		"  \"\\e[31m\\n\": 1\n":                `f.yaml:7: spec.\x1b[31m\n: unknown field`,
 		"  initTimeout: -1s\n":                 `f.yaml:7: spec.initTimeout: must be more than 0, such as "5s"`,
 		"  metadata: [{name: a}, {name: a}]\n": `f.yaml:7: spec.metadata[1].name: "a" is already set at line 7`,
@@ -32,12 +32,22 @@ func TestMistakesThatDropAProtectionAreErrors(t *testing.T) {
 	const config = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\n"
 	key := componentText("  type: state.redis\n  metadata:\n  - name: primaryEncryptionKey\n")
 	for text, want := range map[string]string{
-		key + "    valueFrom: {secretKeyRef: {name: k}}\n":                "spec.metadata[0].valueFrom: unknown field",
-		key + "    secretKeyRef:\n    name: k\n":                          "spec.metadata[0].name: replaces the value",
-		key + "    secretKeyRef: {name: k}\n  metadata: [{name: a}]\n":    "spec.metadata: replaces the value",
-		config + "spec: {accessControl: {defaultAction: deny}}\nspec: {}": "spec: replaces the value",
-		config + "spec:\naccessControl: {defaultAction: deny}":            "accessControl: unknown field; it restricts access only",
-		config + "spec: {tracing: {secrets: {scopes: []}}}":               "spec.tracing.secrets: unknown field; it restricts access only",
+		key + "    valueFrom: {secretKeyRef: {name: k}}\n":                                "spec.metadata[0].valueFrom: unknown field",
+		key + "    secretKeyRef:\n    name: k\n":                                          "spec.metadata[0].name: replaces the value",
+		key + "    secretKeyRef: {name: k}\n  metadata: [{name: a}]\n":                    "spec.metadata: replaces the value",
+		config + "spec: {accessControl: {defaultAction: deny}}\nspec: {}":                 "spec: replaces the value",
+		config + "spec:\naccessControl: {defaultAction: deny}":                            "accessControl: unknown field; it restricts access only",
+		config + "spec: {tracing: {secrets: {scopes: []}}}":                               "spec.tracing.secrets: unknown field; it restricts access only",
+		config + "spec: {accessControl: {defaultAction: allow}, policies: [{appId: a}]}":  "spec.policies: unknown field; it has rules of access",
+		config + "spec: {api: null, denied: [{name: state}]}":                             "spec.denied: unknown field; it has rules of access",
+		config + "spec: {secrets: null, scopes: [{storeName: a}]}":                        "spec.scopes: unknown field",
+		config + "spec: {authorization: {defaultAction: deny}}":                           "spec.authorization: unknown field; it has rules of access",
+		componentText("  type: state.redis\n  scopes: [a]\n"):                             "f.yaml:7: spec.scopes: unknown field; did you mean the top-level scopes, beside spec?",
+		componentText("  type: state.redis\n  scope: a\n"):                                "f.yaml:7: spec.scope: unknown field; did you mean the top-level scopes",
+		store("a", "  scopes: [a]\n"):                                                     "f.yaml:5: metadata.scopes: unknown field",
+		componentText("  type: state.redis\n  metadata:\n  - name: a\n    scopes: [a]\n"): "spec.metadata[0].scopes: unknown field",
+		store("a", "") + "---\nscopes: [a]\n":                                             `f.yaml:8: scopes: a line "---" separates this field from its resource`,
+		store("a", "") + "scopes: [a]\nscopes: []\n":                                      "scopes: replaces the value",
 	} {
 		found, err := Parse("f.yaml", []byte(text))
 		require.ErrorContains(t, err, want)

@@ -41,7 +41,8 @@ func (l *Loaded) refuse(doc document, text []byte) {
 }
 
 // KeepOld returns l together with the resources of old that have mistakes now. Call it
-// after a reload, so that a mistake in a file does not stop a running component.
+// after a reload, so that a mistake in a file does not stop a running component. A WorkflowAccessPolicy
+// stays without its rules, because the change may have been meant to remove one.
 func (l Loaded) KeepOld(old Loaded) Loaded {
 	l.Resources = slices.Clone(l.Resources)
 	loaded, broken, brokenFiles := make(map[key]bool), make(map[key]bool), make(map[string]bool)
@@ -56,9 +57,15 @@ func (l Loaded) KeepOld(old Loaded) Loaded {
 		}
 	}
 	for _, r := range old.Resources {
-		if h := r.Head(); !loaded[h.key()] && (broken[h.key()] || brokenFiles[h.Source.File]) {
-			l.Resources = append(l.Resources, r)
+		h := r.Head()
+		isBroken := broken[h.key()] || brokenFiles[h.Source.File]
+		if loaded[h.key()] || !isBroken {
+			continue
 		}
+		if h.Kind == KindWorkflowAccessPolicy {
+			r = &WorkflowAccessPolicy{Header: *h}
+		}
+		l.Resources = append(l.Resources, r)
 	}
 	// The default keeps the running actors until the store that replaces it is without mistakes.
 	isFormer := func(r Resource) bool { return r.Head().key() == l.formerActorStore }

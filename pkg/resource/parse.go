@@ -49,12 +49,19 @@ func (d document) usable() bool {
 func parse(file string, data []byte, defaultKind string) []document {
 	text, err := textfile.Decode(data)
 	if err != nil {
-		return []document{{errs: []*Error{unreadable(file, err)}}}
+		return []document{unparsed(data, unreadable(file, err))}
 	}
 	var docs []document
 	for _, source := range yamlfile.Documents(text) {
 		if source.Node == nil {
-			docs = append(docs, document{errs: []*Error{fromYAML(file, source.Err)}})
+			docs = append(docs, unparsed(source.Text, fromYAML(file, source.Err)))
+			continue
+		}
+		if mistake := hiddenPolicy(file, source); mistake != nil {
+			docs = append(docs, document{errs: []*Error{mistake}})
+		}
+		if mistake := strayScopes(file, source.Node); mistake != nil && len(docs) > 0 {
+			docs[len(docs)-1].loseScopes(mistake)
 			continue
 		}
 		repeated := repeatedKeys(file, source)
@@ -64,15 +71,34 @@ func parse(file string, data []byte, defaultKind string) []document {
 				continue
 			}
 			if source.Err != nil {
-				docs = append(docs, document{errs: []*Error{fromYAML(file, source.Err)}})
+				docs = append(docs, unparsed(source.Text, fromYAML(file, source.Err)))
 				break
 			}
 			doc.add(repeated)
+			if doc.resource == nil && resemblesPolicy(doc.node) {
+				asPolicy(doc.errs)
+			}
 			repeated = nil // once for a list
 			docs = append(docs, doc)
 		}
 	}
 	return docs
+}
+
+// strayScopes returns the mistake of a document that has nothing but scopes, or else nil.
+func strayScopes(file string, n *yaml.Node) *Error {
+	fields := pairs(n)
+	if n.Kind != yaml.MappingNode || len(fields) != 1 || fields[0].key.Value != "scopes" {
+		return nil
+	}
+	return &Error{File: file, Line: n.Line, Field: "scopes", Message: `a line "---" separates this field from its resource; remove that line`}
+}
+
+// loseScopes refuses a resource whose scopes are in the next document, because all apps would get it.
+func (d *document) loseScopes(mistake *Error) {
+	if d.resource != nil {
+		d.add([]*Error{mistake})
+	}
 }
 
 // add completes the mistakes of the document.
@@ -86,6 +112,9 @@ func (d *document) add(mistakes []*Error) {
 	h := d.resource.Head()
 	for _, e := range d.errs {
 		e.Kind, e.Name = h.Kind, h.Name()
+		if h.Kind == KindWorkflowAccessPolicy && !e.Harmless && strings.HasPrefix(e.Field, "scopes") {
+			h.Scopes = nil // so that the mistake reaches the apps that were meant
+		}
 	}
 	if !d.usable() {
 		return
@@ -138,7 +167,9 @@ func read(file string, n *yaml.Node, defaultKind string) (document, bool) {
 	}
 	group, version, _ := strings.Cut(apiVersion.value, "/")
 	versions, known := kinds[kind.value]
-	if group != Group && !(known && nearest.Name(group, []string{Group}) != "") && !(known && group == "") {
+	isMisspelled := known && (group == "" || nearest.Name(group, []string{Group}) != "")
+	isPolicy := isPolicyKind(kind.value) || group == "" && resemblesPolicy(n)
+	if group != Group && !isMisspelled && !isPolicy {
 		return document{}, false
 	}
 
@@ -147,6 +178,9 @@ func read(file string, n *yaml.Node, defaultKind string) (document, bool) {
 		return document{errs: []*Error{err}, node: n}, true
 	}
 	wanted := func(prefix string) string {
+		if !known {
+			return prefix + "v1alpha1"
+		}
 		return prefix + strings.Join(slices.Sorted(maps.Keys(versions)), " or "+prefix)
 	}
 	switch {

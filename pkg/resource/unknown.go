@@ -24,10 +24,14 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	likely, nearMiss := yamlfile.Likely(name, known)
 	inConfiguration := d.root == reflect.TypeFor[Configuration]()
 	misplaced := inConfiguration && restrictsAccess("spec."+name+".")
+	losesRules := inConfiguration && holds(field, p.value, isAccessField)
+	losesScopes := !inConfiguration && d.document != nil && likely == "" && isScopes(name, p.value)
 	losesLimit := inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning))
 	inRetries := strings.HasPrefix(path, retryEntries)
 	if _, top := fieldsOf(d.root)[name]; likely != "" {
 		hint = fmt.Sprintf("; did you mean %s?", likely)
+	} else if losesScopes {
+		hint = "; did you mean the top-level scopes, beside spec?"
 	} else if top {
 		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", name)
 	} else if misplaced {
@@ -36,6 +40,8 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 		hint = "; " + maxRunningPlace
 	} else if restrictsAccess(field) {
 		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
+	} else if losesRules {
+		hint = "; it has rules of access, so correct its name or its indentation"
 	} else if inRetries {
 		hint = "; known are " + strings.Join(known, ", ")
 	}
@@ -44,7 +50,11 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 		return
 	}
 	e := d.errs[len(d.errs)-1]
-	e.Harmless = !misplaced && !losesLimit && !restrictsAccess(field) && !misdirects(path, p.value, set)
+	losesProtection := misplaced || losesRules || losesScopes || restrictsAccess(field)
+	e.Harmless = !losesProtection && !losesLimit && !misdirects(path, p.value, set)
+	if losesScopes {
+		e.Meant = "scopes"
+	}
 	if inRetries && (p.value.ShortTag() == "!!null" || likely == "name") { // In {name: charge, refund}, refund is a field.
 		e.Meant = child(path, "name")
 	}
@@ -112,6 +122,25 @@ func holds(field string, n *yaml.Node, is func(field string, n *yaml.Node) bool)
 func isProtection(field string, n *yaml.Node) bool {
 	namesSetting := strings.HasPrefix(field, "spec.metadata[") && strings.HasSuffix(field, "].name")
 	return restrictsAccess(field+".") || namesSetting && Protects(n.Value)
+}
+
+// accessFields are the names that a Configuration has only in the sections that restrict access.
+var accessFields = []string{
+	"accessControl", "policies", "defaultAction", "appId", "operations", "allowed", "denied", "deny",
+	"storeName", "defaultAccess", "allowedSecrets", "deniedSecrets",
+}
+
+// isAccessField accepts the fields of accessFields, wherever they are.
+func isAccessField(field string, _ *yaml.Node) bool {
+	name := field[strings.LastIndex(field, ".")+1:]
+	return slices.ContainsFunc(accessFields, func(known string) bool { return strings.EqualFold(known, name) })
+}
+
+// isScopes reports whether a field has a value, and the name scopes or a typo of it.
+func isScopes(name string, value *yaml.Node) bool {
+	_, nearMiss := yamlfile.Likely(name, []string{"scopes"})
+	value = followAlias(value)
+	return nearMiss && (value.Value != "" || len(value.Content) > 0)
 }
 
 // isSelector accepts the fields that keep a resource from other apps.

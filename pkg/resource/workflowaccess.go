@@ -104,6 +104,7 @@ type RequiredEvent struct {
 }
 
 func (p *WorkflowAccessPolicy) validate(d *decoder) {
+	p.validateScopes(d)
 	d.require("spec", p.Spec != nil)
 	if p.Spec == nil {
 		return
@@ -115,10 +116,13 @@ func (p *WorkflowAccessPolicy) validate(d *decoder) {
 	}
 	// Rules only allow, so a policy is safe to use without some of them.
 	mistakes, _ := separate(d.errs[earlier:])
+	// A mistake beside the rules may be misplaced scopes, without which the rules would open other apps too.
+	allChecked := len(d.errs) <= maxMistakes
+	onlyInRules := !slices.ContainsFunc(mistakes, func(e *Error) bool { return !strings.HasPrefix(e.Field, "spec.rules[") })
 	var sound []WorkflowAccessRule
 	for i, rule := range p.Access.Rules {
 		inRule := func(e *Error) bool { return strings.HasPrefix(e.Field, ruleField(i)) }
-		if len(d.errs) <= maxMistakes && !slices.ContainsFunc(mistakes, inRule) {
+		if allChecked && onlyInRules && !slices.ContainsFunc(mistakes, inRule) {
 			sound = append(sound, rule)
 		}
 	}
@@ -131,6 +135,15 @@ func (p *WorkflowAccessPolicy) validate(d *decoder) {
 			e.Message += " (so the rule allows nothing)"
 		case len(sound) == 0:
 			e.Message += " (so the policy allows nothing)"
+		}
+	}
+}
+
+// validateScopes refuses scopes that no app can match, because the policy would protect nothing.
+func (p *WorkflowAccessPolicy) validateScopes(d *decoder) {
+	for i, scope := range p.Scopes {
+		if scope == "" || strings.ContainsAny(scope, " \t\u00a0,;*") {
+			d.problem(fmt.Sprintf("scopes[%d]", i), "%q is not the ID of one app; list each ID on its own, or remove scopes to protect all apps", scope)
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// defaultNamespace is the namespace of apps that are given none.
+const defaultNamespace = "default"
+
 // AccessRules say which apps may call this app. The zero value allows all.
 type AccessRules struct {
 	// DefaultAction is "allow" or "deny" and applies to callers without an entry in
@@ -18,11 +21,19 @@ type AccessRules struct {
 	// HTTP says that the app speaks HTTP and not gRPC. Then the case of paths is
 	// ignored, and OperationRule.Verbs apply.
 	HTTP bool
+	// Namespace and TrustDomain are those of this app. Empty means "default" and DefaultTrustDomain.
+	Namespace, TrustDomain string
+	// InProject says that Namespace is that of an isolated project. Its files cannot name it, so it also has the rules
+	// for "default".
+	InProject bool
+	// IgnoreTrustDomains is for a sidecar whose callers all get DefaultTrustDomain, whatever their Configurations say.
+	IgnoreTrustDomains bool
 }
 
 // AppRules are the rules for one calling app.
 type AppRules struct {
-	// An empty TrustDomain means DefaultTrustDomain, an empty Namespace "default".
+	// An empty Namespace means that of this app. An empty TrustDomain means that of this app, or DefaultTrustDomain.
+	// What such rules deny is also denied to the app in the namespace "default", and in all trust domains.
 	TrustDomain, Namespace, AppID string
 	// DefaultAction applies to calls that match no operation. Empty means
 	// AccessRules.DefaultAction.
@@ -58,7 +69,10 @@ type Decision struct {
 type Policy struct {
 	http         bool
 	allowDefault bool
-	apps         map[ID]appPolicy // the keys have no trust domain
+	apps         map[ID]appPolicy // the keys have no trust domain, and may have no namespace
+	own          ID               // without an app ID
+	inProject    bool
+	anyDomain    bool
 	warnings     []string
 }
 
@@ -75,10 +89,14 @@ func NewPolicy(r AccessRules) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Policy{http: r.HTTP, allowDefault: allowDefault, apps: make(map[ID]appPolicy)}
+	p := &Policy{http: r.HTTP, allowDefault: allowDefault, apps: make(map[ID]appPolicy), inProject: r.InProject, anyDomain: r.IgnoreTrustDomains}
+	p.own = ID{TrustDomain: cmp.Or(r.TrustDomain, DefaultTrustDomain), Namespace: cmp.Or(r.Namespace, defaultNamespace)}
 	for i, app := range r.Apps {
-		id := ID{Namespace: cmp.Or(app.Namespace, "default"), AppID: app.AppID}
-		ap := appPolicy{field: fmt.Sprintf("policies[%d]", i), trustDomain: cmp.Or(app.TrustDomain, DefaultTrustDomain)}
+		id := ID{Namespace: app.Namespace, AppID: app.AppID}
+		if p.own.Namespace == defaultNamespace { // both spellings are the same entry
+			id.Namespace = cmp.Or(id.Namespace, defaultNamespace)
+		}
+		ap := appPolicy{field: fmt.Sprintf("policies[%d]", i), trustDomain: app.TrustDomain}
 		if ap.allowDefault, err = action(ap.field+".defaultAction", app.DefaultAction, allowDefault); err != nil {
 			return nil, err
 		}
@@ -152,10 +170,65 @@ func (p *Policy) Allow(caller *ID, method, verb string) Decision {
 	if caller == nil {
 		return Decision{Allowed: p.allowDefault, Reason: "the caller has no certificate, so the default action applies"}
 	}
-	app, known := p.apps[ID{Namespace: caller.Namespace, AppID: caller.AppID}]
-	if !known || app.trustDomain != caller.TrustDomain {
-		return Decision{Allowed: p.allowDefault, Reason: fmt.Sprintf("there is no policy for %s, so the default action applies", caller)}
+	app, fit := p.policyFor(*caller)
+	hint := ""
+	if fit != fitsNot {
+		decision := p.decide(app, caller, method, verb)
+		if fit == fitsFully || !decision.Allowed {
+			return decision
+		}
+		hint = fmt.Sprintf("; if accessControl.%s is meant, add this namespace and trustDomain to it", app.field)
 	}
+	return Decision{Allowed: p.allowDefault, Reason: fmt.Sprintf("there is no policy for %s, so the default action applies%s", caller, hint)}
+}
+
+// fit says how much of a policy applies to a caller.
+type fit int
+
+const (
+	fitsNot fit = iota
+	// fitsDenials is for a caller that the policy may mean, because it omits the namespace or the trust domain.
+	fitsDenials
+	fitsFully
+)
+
+// policyFor returns the policy for a caller. One that names the caller's namespace comes first.
+func (p *Policy) policyFor(caller ID) (appPolicy, fit) {
+	isNeighbour := caller.Namespace == p.own.Namespace
+	for _, candidate := range []struct {
+		namespace string
+		applies   bool
+		fit       fit
+	}{
+		{caller.Namespace, true, fitsFully},
+		{"", isNeighbour, fitsFully},
+		{defaultNamespace, isNeighbour && p.inProject, fitsFully},
+		{"", caller.Namespace == defaultNamespace, fitsDenials},
+	} {
+		app, found := p.apps[ID{Namespace: candidate.namespace, AppID: caller.AppID}]
+		if found && candidate.applies {
+			return app, min(candidate.fit, p.fitOfDomain(app.trustDomain, caller.TrustDomain))
+		}
+	}
+	return appPolicy{}, fitsNot
+}
+
+// fitOfDomain compares the trust domain of a policy, which may be empty, with that of a caller.
+func (p *Policy) fitOfDomain(written, actual string) fit {
+	switch {
+	case written == actual, p.anyDomain && actual == DefaultTrustDomain:
+		return fitsFully
+	case written != "":
+		return fitsNot
+	case actual == p.own.TrustDomain, actual == DefaultTrustDomain:
+		return fitsFully
+	}
+	// A caller chooses its trust domain, and must not escape a denial by that.
+	return fitsDenials
+}
+
+// decide applies the policy for an app.
+func (p *Policy) decide(app appPolicy, caller *ID, method, verb string) Decision {
 	o := app.paths.find(p.segments(path.Clean("/" + method)))
 	if o == nil || p.http && !slices.Contains(o.Verbs, "*") && !slices.Contains(o.Verbs, verb) {
 		return Decision{Allowed: app.allowDefault, ByApp: true, Reason: fmt.Sprintf("no operation of the policy for %s matches, so its default action applies", caller)}

@@ -207,3 +207,51 @@ func TestARuleWithEscapesMatchesEverySpelling(t *testing.T) {
 		require.Equal(t, allowed, p.AllowPath(callers["app1"], path, "GET").Allowed, path)
 	}
 }
+
+func TestNamespacesAndTrustDomainsOfPolicies(t *testing.T) {
+	shop := AccessRules{Namespace: "shop", TrustDomain: "corp"}
+	project := AccessRules{Namespace: "shop", InProject: true, IgnoreTrustDomains: true}
+	for _, c := range []struct {
+		name           string
+		own            AccessRules
+		policy         AppRules
+		caller         string
+		allows, denies bool
+	}{
+		{"its own namespace", shop, AppRules{}, "public/ns/shop", true, true},
+		{"its own trust domain", shop, AppRules{}, "corp/ns/shop", true, true},
+		{"another trust domain", shop, AppRules{}, "other/ns/shop", false, true},
+		{"the namespace default", shop, AppRules{}, "public/ns/default", false, true},
+		{"another namespace", shop, AppRules{}, "public/ns/other", false, false},
+		{"default is written", shop, AppRules{Namespace: "default"}, "public/ns/default", true, true},
+		{"default is not its own", shop, AppRules{Namespace: "default"}, "public/ns/shop", false, false},
+		{"a trust domain is written", shop, AppRules{TrustDomain: "corp"}, "public/ns/shop", false, false},
+		{"default in a project", project, AppRules{Namespace: "default"}, "public/ns/shop", true, true},
+		{"default beside a project", project, AppRules{Namespace: "default"}, "public/ns/default", true, true},
+		{"another project", project, AppRules{Namespace: "default"}, "public/ns/other", false, false},
+		{"a trust domain on a laptop", project, AppRules{TrustDomain: "corp"}, "public/ns/shop", true, true},
+	} {
+		caller, err := ParseID("spiffe://" + c.caller + "/web")
+		require.NoError(t, err)
+		allowed := func(ofPolicy, ofOthers string) bool {
+			rules, policy := c.own, c.policy
+			policy.AppID, policy.DefaultAction = "web", ofPolicy
+			rules.DefaultAction, rules.Apps = ofOthers, []AppRules{policy}
+			p, err := NewPolicy(rules)
+			require.NoError(t, err)
+			return p.Allow(&caller, "refund", "POST").Allowed
+		}
+		require.Equal(t, c.allows, allowed(allow, deny), "%s: a policy that allows", c.name)
+		require.Equal(t, c.denies, !allowed(deny, allow), "%s: a policy that denies", c.name)
+	}
+}
+
+// The second policy was written when a missing namespace meant "default".
+func TestAPolicyThatNamesTheNamespaceComesFirst(t *testing.T) {
+	p, err := NewPolicy(AccessRules{Namespace: "shop", DefaultAction: allow, Apps: []AppRules{
+		{AppID: "web", Namespace: "shop", DefaultAction: allow}, {AppID: "web", DefaultAction: deny},
+	}})
+	require.NoError(t, err)
+	require.True(t, p.Allow(&ID{DefaultTrustDomain, "shop", "web"}, "refund", "POST").Allowed)
+	require.False(t, p.Allow(&ID{DefaultTrustDomain, "default", "web"}, "refund", "POST").Allowed)
+}

@@ -34,6 +34,8 @@ type Document struct {
 	// Node is the content, with the lines of the file. It is nil if the document is no valid YAML or
 	// exceeds a limit. Otherwise, its aliases are safe to follow.
 	Node *yaml.Node
+	// Text is the source of the document, or of the whole file if that exceeds a limit.
+	Text []byte
 	// Err says why the document cannot be used, or is nil. After an unknown tag, Node is still set, so
 	// that the caller can skip a document of another program.
 	Err *Error
@@ -47,11 +49,11 @@ type Document struct {
 // one document does not hide the next one.
 func Documents(text []byte) []Document {
 	if countMarks(text) > maxValues {
-		return []Document{{Err: &Error{Message: fmt.Sprintf("the file has too many values: the limit is %d; split it", maxValues)}}}
+		return []Document{{Text: text, Err: &Error{Message: fmt.Sprintf("the file has too many values: the limit is %d; split it", maxValues)}}}
 	}
 	parts := split(text)
 	if len(parts) > maxDocuments {
-		return []Document{{Err: &Error{Message: fmt.Sprintf("the file has too many documents: the limit is %d; split it", maxDocuments)}}}
+		return []Document{{Text: text, Err: &Error{Message: fmt.Sprintf("the file has too many documents: the limit is %d; split it", maxDocuments)}}}
 	}
 	var docs []Document
 	var c checker
@@ -64,11 +66,13 @@ func Documents(text []byte) []Document {
 				break
 			}
 			if err != nil {
-				docs = append(docs, Document{Err: syntaxError(err, p)})
+				docs = append(docs, Document{Text: p.text, Err: syntaxError(err, p)})
 				break
 			}
 			if root := n.Content[0]; root.ShortTag() != "!!null" {
-				docs = append(docs, c.document(root, p.line))
+				doc := c.document(root, p.line)
+				doc.Text = p.text
+				docs = append(docs, doc)
 			}
 		}
 	}

@@ -49,6 +49,8 @@ spec:
     trustDomain: td
     policies:
     - appId: nodeapp
+      trustDomain: public
+      namespace: shop
       defaultAction: allow
       operations: [{name: /op, httpVerb: [POST, GET], action: deny}]
   nameResolution:

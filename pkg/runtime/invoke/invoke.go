@@ -44,6 +44,10 @@ import (
 type Options struct {
 	// AppID and Namespace identify this sidecar's app. An empty Namespace means "default".
 	AppID, Namespace string
+	// InProject says that Namespace is that of an isolated project.
+	InProject bool
+	// OwnCallersOnly says that only sidecars of the same user and machine can call this one.
+	OwnCallersOnly bool
 	// App is the app of this sidecar. Nil means that it has no port.
 	App *app.Channel
 	// Gate is closed while the app is being stopped. The calls of other sidecars then go to other replicas. It may be nil.

@@ -73,7 +73,8 @@ func (b *Block) applyMiddleware(c *resource.Configuration) {
 
 // accessPolicy returns the access rules of the Configuration.
 func (b *Block) accessPolicy(c *resource.Configuration) (*security.Policy, error) {
-	policy, err := accessrules.Policy(c.Spec.AccessControl, b.hasHTTPApp())
+	own := accessrules.App{HTTP: b.hasHTTPApp(), Namespace: b.o.Namespace, InProject: b.o.InProject, OwnCallersOnly: b.o.OwnCallersOnly}
+	policy, err := accessrules.Policy(c.Spec.AccessControl, own)
 	if err != nil {
 		return nil, fmt.Errorf("Configuration %s: %w", c.Name(), err)
 	}

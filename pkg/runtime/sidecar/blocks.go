@@ -74,6 +74,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.drain.gate, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
 		Registry: s.peerRegistry(), Dial: s.o.dialer(), Sessions: s.sessions, Work: s.work, Hooks: hooks, Symptoms: s.symptoms,
+		InProject: s.o.InProject, OwnCallersOnly: s.secret != "",
 	})
 	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
 	var delays pubsub.Scheduler                            // a nil client would be no nil interface

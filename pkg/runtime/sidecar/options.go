@@ -64,7 +64,9 @@ type Options struct {
 	ListenAddresses []string
 	InternalPort    int // 0 picks a free one
 	InternalAddress string
-	// SameUserOnly refuses calls from sidecars of other users and machines. dapr run
+	// InProject says that Namespace is that of an isolated project, which no file can name. dapr run sets it.
+	InProject bool
+	// SameUserOnly refuses the machine's other users, and the sidecars of other machines. dapr run
 	// sets it, by the environment variable DAPR_SAME_USER_ONLY.
 	SameUserOnly      bool
 	PublicPort        int // 0 means no public server
@@ -238,6 +240,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		DisableH2C:       truthy(env.get("DAPR_HTTP_DISABLE_H2C")),
 		ComponentSockets: env.get("DAPR_COMPONENTS_SOCKETS_FOLDER"),
 		SameUserOnly:     truthy(env.get("DAPR_SAME_USER_ONLY")),
+		InProject:        truthy(env.get("DAPR_ISOLATED_PROJECT")),
 
 		TrustAnchors: env.get("DAPR_TRUST_ANCHORS"),
 	}

@@ -177,7 +177,8 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 
 // disk is the source of resources outside Kubernetes.
 func disk(o *Options, env LookupEnv) resource.Disk {
-	return resource.Disk{Configurations: o.ConfigPaths, LookupEnv: env, Folders: o.ResourcesPaths, Filter: resource.Filter{AppID: o.AppID, Namespace: o.Namespace}}
+	filter := resource.Filter{AppID: o.AppID, Namespace: o.Namespace, PoliciesOfAllNamespaces: o.InProject}
+	return resource.Disk{Configurations: o.ConfigPaths, LookupEnv: env, Folders: o.ResourcesPaths, Filter: filter}
 }
 
 // join prepares the connection to the control plane: the certificate and, in

@@ -62,7 +62,7 @@ func (a App) accessControl(resources []resource.Resource) (rules resource.Access
 // checkCallers asks the policy that the host's sidecar would have. Any app of its namespace may be calling its actors.
 func checkCallers(host App, apps []App, resources []resource.Resource, mtls bool, f *Findings) {
 	rules, configuration := host.accessControl(resources)
-	policy, err := accessrules.Policy(rules, host.speaksHTTP())
+	policy, err := accessrules.Policy(rules, accessrules.App{HTTP: host.speaksHTTP(), Namespace: host.Namespace})
 	if err != nil {
 		f.problem("app %s: Configuration %s: %v", host, configuration, err)
 		return
@@ -72,7 +72,7 @@ func checkCallers(host App, apps []App, resources []resource.Resource, mtls bool
 	}
 	trustDomains := make(map[string]string) // by caller
 	for _, p := range rules.Policies {
-		if cmp.Or(p.Namespace, "default") == host.Namespace {
+		if cmp.Or(p.Namespace, host.Namespace) == host.Namespace {
 			trustDomains[p.AppID] = p.TrustDomain
 		}
 	}
@@ -114,7 +114,7 @@ func namesActors(rules resource.AccessControl, namespace, caller, actorType stri
 		for _, o := range p.Operations {
 			name := strings.Trim(o.Name, "/*")
 			isActors := strings.EqualFold(name, "actors") || strings.EqualFold(name, "actors/"+actorType)
-			isCaller := p.AppID == caller && cmp.Or(p.Namespace, "default") == namespace
+			isCaller := p.AppID == caller && cmp.Or(p.Namespace, namespace) == namespace
 			if isActors && isCaller && strings.EqualFold(o.Action, "deny") {
 				return true
 			}

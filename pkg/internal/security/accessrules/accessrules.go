@@ -7,9 +7,25 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// Policy returns the policy for an app that speaks HTTP, or else gRPC. An error names the invalid field.
-func Policy(control resource.AccessControl, http bool) (*security.Policy, error) {
-	rules := security.AccessRules{DefaultAction: control.DefaultAction, HTTP: http}
+// App describes the app that the rules protect.
+type App struct {
+	// HTTP says that the app speaks HTTP, and not gRPC.
+	HTTP bool
+	// Namespace is empty for "default".
+	Namespace string
+	// InProject says that the namespace is that of an isolated project.
+	InProject bool
+	// OwnCallersOnly says that only sidecars of the same user and machine can call. Their certificates all have the
+	// default trust domain.
+	OwnCallersOnly bool
+}
+
+// Policy returns the policy for an app. An error names the invalid field.
+func Policy(control resource.AccessControl, to App) (*security.Policy, error) {
+	rules := security.AccessRules{
+		DefaultAction: control.DefaultAction, HTTP: to.HTTP, Namespace: to.Namespace, TrustDomain: control.TrustDomain,
+		InProject: to.InProject, IgnoreTrustDomains: to.OwnCallersOnly,
+	}
 	for _, p := range control.Policies {
 		app := security.AppRules{TrustDomain: p.TrustDomain, Namespace: p.Namespace, AppID: p.AppID, DefaultAction: p.DefaultAction}
 		for _, o := range p.Operations {

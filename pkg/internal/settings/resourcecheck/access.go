@@ -57,7 +57,7 @@ func (c *checker) checkOperations(config *resource.Configuration) {
 		if app.Protocol == "" {
 			isHTTP = hasVerbs
 		}
-		policy, err := accessrules.Policy(control, isHTTP)
+		policy, err := accessrules.Policy(control, accessrules.App{HTTP: isHTTP})
 		if err != nil {
 			c.problem(config.Head(), "spec.accessControl", "%v", err)
 			continue

@@ -3,6 +3,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -91,7 +92,7 @@ func (p *Policies) Apply(_ context.Context, set *resource.Settings) error {
 	}
 	for _, mistake := range set.Mistakes {
 		if mistake.Kind == resource.KindWorkflowAccessPolicy && !slices.Contains(next.names, mistake.Name) {
-			failed(mistake.Name)
+			failed(cmp.Or(mistake.Name, mistake.File))
 		}
 	}
 	switch {

@@ -16,6 +16,7 @@ import (
 // addConfigurationOf adds the app's Configuration, unless another app has the same, and returns its name.
 func (r *resources) addConfigurationOf(app runfile.App) (name string) {
 	config := r.loadConfiguration(app)
+	r.moveCallers(config.Spec.AccessControl.Policies)
 	// The local collector of traces does not exist in a cluster.
 	tracing := &config.Spec.Tracing
 	if loopback.MatchString(tracing.Zipkin.EndpointAddress) {
@@ -46,6 +47,18 @@ func (r *resources) addConfigurationOf(app runfile.App) (name string) {
 	r.checkPortable(&resource.Header{Kind: resource.KindConfiguration, Metadata: resource.Metadata{Name: name}, Source: resource.Source{File: app.Config, Line: 1}}, object)
 	r.Values.Resources = append(r.Values.Resources, object)
 	return name
+}
+
+// moveCallers removes the namespace from the policies that name an app of the project, which moves with the others. Without
+// a namespace, a policy is for the one to which they are deployed.
+func (r *resources) moveCallers(policies []resource.AccessPolicy) {
+	for i, policy := range policies {
+		isOwn := slices.ContainsFunc(r.apps, func(app runfile.App) bool { return app.AppID == policy.AppID && namespaceOf(app) == policy.Namespace })
+		hasRule := slices.ContainsFunc(policies, func(other resource.AccessPolicy) bool { return other.AppID == policy.AppID && other.Namespace == "" })
+		if isOwn && !hasRule {
+			policies[i].Namespace = ""
+		}
+	}
 }
 
 // loadConfiguration reads the app's file, with the variables of the field env. The others may be secrets, or differ

@@ -91,7 +91,7 @@ func Of(file *runfile.File, m Machine) (*Project, error) {
 		Values: projectchart.Values{Images: map[string]string{}, Apps: map[string]projectchart.App{}},
 		Builds: map[string]string{}, SecretFiles: map[string]SecretFile{}, SecretEnv: map[string]map[string]string{},
 	}
-	loaded := &resources{Project: p, home: m.Home, configurations: map[string]string{}}
+	loaded := &resources{Project: p, home: m.Home, apps: file.Apps, configurations: map[string]string{}}
 	for _, app := range file.Apps {
 		if len(app.ResourcesPaths) == 0 && m.DefaultResources != "" {
 			app.ResourcesPaths = []string{m.DefaultResources}

@@ -302,3 +302,21 @@ func TestAnUnknownFieldGetsAWarning(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, strings.Join(p.Warnings, "\n"), "purpose: unknown field")
 }
+
+func TestAccessRulesMoveWithTheProject(t *testing.T) {
+	const head = "apiVersion: dapr.io/v1alpha1\nkind: "
+	p, err := project(t, files{
+		"dapr.yaml": oneApp + "common: {configFilePath: config.yaml}\n",
+		"config.yaml": head + "Configuration\nspec: {accessControl: {policies: [" +
+			"{appId: orders, namespace: default}, {appId: orders, namespace: bank}, {appId: web, namespace: default}, {appId: till}]}}",
+		"resources/policy.yaml": head + "WorkflowAccessPolicy\nmetadata: {name: guard, namespace: shop}\nspec: {rules: []}",
+	})
+	require.NoError(t, err)
+	require.Len(t, p.Values.Resources, 2)
+	var config resource.Configuration
+	require.NoError(t, projectchart.Convert(p.Values.Resources[0], &config))
+	assert.Equal(t, []resource.AccessPolicy{
+		{AppID: "orders"}, {AppID: "orders", Namespace: "bank"}, {AppID: "web", Namespace: "default"}, {AppID: "till"},
+	}, config.Spec.AccessControl.Policies)
+	assert.Equal(t, resource.KindWorkflowAccessPolicy, p.Values.Resources[1]["kind"])
+}

@@ -21,6 +21,7 @@ import (
 type resources struct {
 	*Project
 	home string
+	apps []runfile.App
 	used []*used
 	// leftOut names the defaults of "dapr init" that cannot work in a cluster.
 	leftOut []string
@@ -36,9 +37,15 @@ type used struct {
 	dir string
 }
 
+// namespaceOf returns the namespace that the files of an app use for it on this machine.
+func namespaceOf(app runfile.App) string {
+	return cmp.Or(process.Lookup(app.Env, "NAMESPACE"), runfile.Namespace)
+}
+
 // addComponentsOf adds the resources in an app's directories.
 func (r *resources) addComponentsOf(app runfile.App) {
-	filter := resource.Filter{AppID: app.AppID, Namespace: cmp.Or(process.Lookup(app.Env, "NAMESPACE"), runfile.Namespace)}
+	// Without a namespace of its own, the app is protected by the policies of every namespace on this machine too.
+	filter := resource.Filter{AppID: app.AppID, Namespace: namespaceOf(app), PoliciesOfAllNamespaces: process.Lookup(app.Env, "NAMESPACE") == ""}
 	loaded, err := resource.Disk{Folders: app.ResourcesPaths, Filter: filter}.Load(context.Background())
 	if err != nil {
 		r.refuse("%v", err)
