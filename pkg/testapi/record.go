@@ -125,7 +125,6 @@ func (m *Mode) RecordEvent(e Event) {
 // sidecar's app.
 func (m *Mode) RecordCall(c Call, body []byte) {
 	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
-	m.world.noteURL(&c)
 	var cut bool
 	c.Body, c.BodyBase64, cut = mockapi.Excerpt(body, MaxContent)
 	c.Truncated = c.Truncated || cut

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // Endpoint is an external HTTP server that apps can call by name.
@@ -96,7 +97,8 @@ func newTransport(config *tls.Config) *http.Transport {
 func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Request) (*app.Response, error) {
 	describe(ctx, target, clean(req.Path))
 	e := &endpoint{transport: b.external}
-	if b.endpoints.Declared(target) {
+	isEndpoint := b.endpoints.Declared(target)
+	if isEndpoint {
 		open, err := b.endpoints.Get(target)
 		if err != nil {
 			return nil, fmt.Errorf("HTTP endpoint: %w", err)
@@ -120,6 +122,11 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 		if hooks := b.o.Hooks; hooks != nil {
 			if resp, err := injectTargetFaults(ctx, hooks, target, false, req); resp != nil || err != nil {
 				return resp, err
+			}
+		}
+		if b.o.Hooks != nil && !isEndpoint {
+			if err := b.o.Hooks.CheckURL(e.base); err != nil {
+				return nil, errclass.Mistake.Mark(err)
 			}
 		}
 		if e.recorder != nil && req.Upgrade == "" {

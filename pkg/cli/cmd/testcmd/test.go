@@ -48,10 +48,11 @@ func NewCmdTest(f *cmdutil.Factory) *cobra.Command {
 until all are ready, run COMMAND, and stop everything. The exit code is that of COMMAND.
 
 State stores, brokers, locks and configuration stores are replaced by empty local ones.
-Other components, such as bindings and secret stores, are real, and so are HTTPEndpoints
-and MCP servers. --mock replaces an app, an HTTPEndpoint, a binding, a model or an MCP
-server by a mock, whose answers COMMAND sets. --record keeps the real responses of models,
-MCP servers and HTTPEndpoints in files, and --replay serves them without keys or a network.
+Bindings, models, HTTPEndpoints and MCP servers are replaced by mocks, whose answers COMMAND
+sets. A call without an answer fails, and so does the invocation of a URL. --real keeps the
+real one. Secret stores, and bindings that reach no server, such as cron, are real. --mock
+replaces an app, or such a binding. --record keeps the real responses of models, MCP servers
+and HTTPEndpoints in files, and --replay serves them without keys or a network.
 
 COMMAND has a sidecar of its own, in DAPR_HTTP_PORT and DAPR_GRPC_PORT. The sidecar of
 an app such as shop is in DAPR_TEST_HTTP_SHOP and DAPR_TEST_GRPC_SHOP. Commands such as
@@ -105,7 +106,7 @@ func (opts *options) define(cmd *cobra.Command) {
 	cmdutil.EnumVar(cmd, &opts.own.AppProtocol, "app-protocol", "P", "http", "Protocol of that port", runner.AppProtocols()...)
 	flags.StringVarP(&opts.own.Config, "config", "c", "", "File with the Configuration of the command's sidecar (default: that of the first app, or ~/.dapr/config.yaml)")
 	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Directory with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
-	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a component that is not replaced, or of a resource that is not recorded or replayed; repeatable")
+	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a resource that is not replaced, mocked, recorded or replayed, or a URL that apps may invoke; repeatable")
 	flags.StringSliceVar(&opts.world.Mock, "mock", nil, "Name of an app, an HTTPEndpoint, a binding, a conversation component or an MCPServer that is replaced by a mock; repeatable")
 	flags.StringVar(&opts.answers, "answers", "", "File with a list of answers for mocks, set before the apps start; everything that it names is mocked")
 	flags.StringVar(&opts.world.Record, "record", "", "Directory in which to keep the real responses of models, MCP servers and HTTPEndpoints")

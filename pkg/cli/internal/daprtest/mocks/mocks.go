@@ -308,6 +308,9 @@ func (s *Set) receive(r *Request) (*Answer, error) {
 	}
 	err := fmt.Errorf("the mock %[1]s has no answer for the %[2]s: set one with POST /mocks of the test API, or with: dapr test mock %[1]s%[3]s --body TEXT",
 		r.Mock, what, flag)
+	if !m.is(HTTPApp) && !m.is(GRPCApp) {
+		err = fmt.Errorf(`%w. To call the real one, add --real %s to "dapr test"`, err, r.Mock)
+	}
 	if !m.warned { // the caller may hide its error
 		m.warned = true
 		s.warn("%v", err)

@@ -123,6 +123,9 @@ func (e *environment) isolate(apps []runner.RunOptions, res *resources, now func
 	if err := res.checkMocks(e.opts.Mock, e.opts.Real); err != nil {
 		return nil, err
 	}
+	if err := e.allowURLs(res); err != nil {
+		return nil, err
+	}
 	res.mocks = mocks.New(now, e.opts.Warn)
 	e.mocks = res.mocks
 	if e.run.recording != nil {

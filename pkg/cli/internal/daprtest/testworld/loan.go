@@ -101,7 +101,7 @@ func (e *environment) reportLoan(ctx context.Context, passed bool) (any, error) 
 		report, crashed = e.currentReport(ctx)
 	}
 	unused := e.reportUnusedFaults(ctx, func(string, ...any) {}) // The run warns of them when it ends.
-	text := reportText(slices.Concat(report, unused, invokedURLs(e.testMode)))
+	text := reportText(slices.Concat(report, unused, refusedURLs(e.testMode)))
 	if crashed != nil {
 		return nil, fmt.Errorf("%w%s", crashed, text)
 	}

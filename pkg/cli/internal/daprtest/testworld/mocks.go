@@ -53,6 +53,21 @@ func kindOf(r resource.Resource) (_ mocks.Kind, mockable bool) {
 	return 0, false
 }
 
+// localTypes are the bindings and models that reach no server.
+var localTypes = []string{"bindings.cron", "bindings.localstorage", "bindings.wasm", "conversation.echo"}
+
+// needsMock reports whether a mock replaces a resource: because the user has asked for that, or because the resource is an
+// output that the user has not asked to call.
+func (o *Options) needsMock(r resource.Resource) bool {
+	name := r.Head().Name()
+	if _, mockable := kindOf(r); !mockable || o.isTaped(r) || slices.Contains(o.Real, name) {
+		return false
+	}
+	c, isComponent := r.(*resource.Component)
+	isLocal := isComponent && slices.Contains(localTypes, strings.ToLower(c.Spec.Type))
+	return o.isMocked(name) || !isLocal
+}
+
 // mockApp lets the sidecar of an app call a mock in place of the app.
 func (r *resources) mockApp(app *runner.RunOptions) (err error) {
 	kind := mocks.HTTPApp
@@ -82,14 +97,13 @@ func (r *resources) mockApp(app *runner.RunOptions) (err error) {
 // mockResources connects the resources of an app that are mocked, replayed or recorded to their servers.
 func (e *environment) mockResources(app *runner.RunOptions, r *resources) (err error) {
 	for _, one := range r.byApp[app.AppID] {
-		_, mockable := kindOf(one)
 		name, taped := one.Head().Name(), e.opts.isTaped(one)
 		description := fmt.Sprintf("%s (%s)", name, one.Head().Kind)
 		if c, ok := one.(*resource.Component); ok {
 			description = nameAndType(c)
 		}
 		switch {
-		case mockable && e.opts.isMocked(name):
+		case e.opts.needsMock(one):
 			r.mocked = append(r.mocked, description)
 			err = r.mock(app.AppID, one)
 		case !taped:

@@ -23,9 +23,10 @@ type Options struct {
 	AppID string
 	// Command is the test command, and Env has its variables.
 	Command, Env []string
-	// Real has the names of the components that are not replaced.
+	// Real has the names of the resources that are not replaced or mocked, and the URLs of the servers that apps may invoke.
 	Real []string
 	// Mock has the names of the apps, HTTPEndpoints, bindings, models and MCPServers that are replaced by mocks.
+	// Those that lead to a server are mocked in any case, unless they are in Real, recorded or replayed.
 	Mock []string
 	// Record is the directory that gets the responses of the models, MCPServers and HTTPEndpoints that are not in Mock or Real.
 	// Replay is the directory from which they are served. At most one of them is set.

@@ -34,7 +34,7 @@ func (r *resources) realParts(app *runner.RunOptions, o *Options) []string {
 	for _, one := range r.byApp[app.AppID] {
 		head := one.Head()
 		isServer := head.Kind == resource.KindHTTPEndpoint || head.Kind == resource.KindMCPServer
-		if isServer && !o.isMocked(head.Name()) && !o.isTaped(one) {
+		if isServer && slices.Contains(o.Real, head.Name()) {
 			parts = append(parts, fmt.Sprintf("%s (%s)", head.Name(), head.Kind))
 		}
 	}

@@ -51,8 +51,8 @@ func TestRealParts(t *testing.T) {
 
 	assert.Equal(t, []string{
 		"tools (MCPServer)", "bank (HTTPEndpoint)", "shop (app at shop.example)", "OTEL_EXPORTER_OTLP_ENDPOINT (telemetry of the apps themselves)",
-	}, r.realParts(shop, &Options{}))
-	assert.Equal(t, []string{"tools (MCPServer)"}, r.realParts(shop, &Options{Mock: []string{"shop", "bank"}}))
+	}, r.realParts(shop, &Options{Real: []string{"tools", "bank"}}))
+	assert.Equal(t, []string{"tools (MCPServer)"}, r.realParts(shop, &Options{Mock: []string{"shop"}, Real: []string{"tools"}}))
 
 	debugged := &runner.RunOptions{AppID: "mail", AppPort: 3000}
 	assert.Equal(t, []string{"mail (app on port 3000)"}, r.realParts(debugged, &Options{}))

@@ -107,11 +107,11 @@ func (e *environment) serveDelete(in returnRequest) (any, error) {
 			`send the request to the %s that POST /environments or "dapr test up" has returned`, errConflict, URLEnv)
 	}
 	// The response repeats these warnings, because nobody reads those of "dapr test up". Their file ends with the directory.
-	invoked := invokedURLs(e.testMode)
+	refused := refusedURLs(e.testMode)
 	e.owner.gotReport.Store(true)
 	e.owner.giveBack(!in.Passed)
 	<-e.ended
-	report := reportText(e.finalReport) + reportText(invoked)
+	report := reportText(e.finalReport) + reportText(refused)
 	if e.finalErr != nil {
 		return nil, fmt.Errorf("%w%s", e.finalErr, report)
 	}

@@ -3,6 +3,7 @@ package testworld
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -74,24 +75,34 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, realNames []st
 				r.replacedDefaults = append(r.replacedDefaults, text)
 			}
 		}
-		if err := r.addApp(app, loaded.Resources, realNames); err != nil {
+		if err := r.addApp(app, withBrokenPolicy(loaded), realNames); err != nil {
 			return nil, err
 		}
 	}
 	known := distinct(slices.Concat(r.replaced, r.realComponents), (*resource.Component).Name)
 	for _, all := range r.byApp {
 		for _, one := range all {
-			if isRecordable(one) { // --real exempts it from --record and --replay
+			if isRecordable(one) { // --real exempts it from its mock, --record and --replay
 				known = append(known, one.Head().Name())
 			}
 		}
 	}
 	for _, name := range realNames {
-		if !slices.Contains(known, name) {
+		if !slices.Contains(known, name) && !isURL(name) {
 			return nil, fmt.Errorf("--real %s: no app has this component%s", name, nearest.Hint(name, known))
 		}
 	}
 	return r, nil
+}
+
+// withBrokenPolicy returns the loaded resources, and a policy without rules if a WorkflowAccessPolicy cannot be read. The
+// sidecar would apply that, but does not see the file.
+func withBrokenPolicy(loaded resource.Loaded) []resource.Resource {
+	if !slices.ContainsFunc(loaded.Mistakes, func(e *resource.Error) bool { return e.Kind == resource.KindWorkflowAccessPolicy }) {
+		return loaded.Resources
+	}
+	header := resource.Header{APIVersion: "dapr.io/v1alpha1", Kind: resource.KindWorkflowAccessPolicy, Metadata: resource.Metadata{Name: "unreadable-policy"}}
+	return append(loaded.Resources, &resource.WorkflowAccessPolicy{Header: header, Spec: map[string]any{}})
 }
 
 // addApp adds the resources of an app, and decides which of its components are replaced.
@@ -167,6 +178,9 @@ func distinct(all []*resource.Component, text func(*resource.Component) string) 
 
 // seal leaves out all resources that lead out of the environment, except for the secret stores in realNames.
 func (r *resources) seal(realNames []string) error {
+	if slices.ContainsFunc(realNames, isURL) {
+		return errors.New("--real: only a secret store can stay real, and not a URL")
+	}
 	for _, c := range r.realComponents {
 		switch {
 		case !slices.Contains(realNames, c.Name()):

@@ -4,6 +4,7 @@ package testhooks
 
 import (
 	"context"
+	"net/url"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -30,6 +31,9 @@ type Hooks interface {
 	Disturb(ctx context.Context, at Site) error
 	// Duplicates reports whether the app gets an event again that it has just processed.
 	Duplicates(ctx context.Context, at Site) bool
+
+	// CheckURL is called before a server is invoked by its URL. If it returns an error, the call must not be made.
+	CheckURL(u *url.URL) error
 
 	// RecordCall notes an attempt of a call between apps. It copies the body.
 	RecordCall(c Call, body []byte)
