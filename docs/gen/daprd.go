@@ -39,7 +39,8 @@ const daprdEnvironment = `
 | ` + "`DAPR_ISOLATED_PROJECT`" + ` | if true, the namespace is that of a project, to which [rules for the namespace default](security.md#namespaces-and-trust-domains) apply too; set by ` + "`dapr run`" + ` |
 | ` + "`POD_NAME`" + ` | value of ` + "`{podName}`" + ` in the metadata of a component |
 | ` + "`DAPR_ENV_KEYS`" + ` | names of the variables that ` + "`envRef`" + ` may use, separated by spaces; set by the injector |
-| ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses [other users](security.md#other-users), the sidecars of other machines and [websites](security.md#websites), and turns mDNS off. ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
+| ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses [other users](security.md#other-users), the sidecars of other machines and [websites](security.md#websites), and limits discovery to this machine. ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
+| ` + "`DAPR_SHARED_METRICS`" + ` | if true, other users may still read the metrics; set by ` + "`dapr run`" + ` if you choose the metrics port |
 | ` + "`DAPR_APP_RESTART_CHECK`" + ` | how the sidecar [notices a restart of its app](sidecar.md#restarts-of-the-app): ` + "`calls`, `port`" + ` or ` + "`periodic`" + ` |
 | ` + "`DAPR_APP_OWNER_PID`" + ` | the process that starts and ends the app, which therefore has no actors from an earlier run; set by ` + "`dapr run`" + ` |
 | ` + "`DAPR_POD_MEMORY_LIMIT`" + ` | a pod-level memory limit in bytes, of which the sidecar [takes a share](limits.md#memory-limit); set by the injector |

@@ -54,4 +54,8 @@ func TestOtherUsersOfTheMachine(t *testing.T) {
 
 	s = start(t, "a", rig.Given{Env: []string{"SUDO_UID=65534"}})
 	require.Contains(t, asNobody(t, s.URL+"/v1.0/metadata"), served)
+
+	s = start(t, "a", rig.Given{Env: []string{"DAPR_SHARED_METRICS=true"}})
+	require.Contains(t, metrics(s), "200 OK")
+	require.Contains(t, asNobody(t, s.URL+"/v1.0/metadata"), refusal)
 }

@@ -66,6 +66,8 @@ type Options struct {
 	InternalAddress string
 	// InProject says that Namespace is that of an isolated project, which no file can name. dapr run sets it.
 	InProject bool
+	// SharedMetrics exempts the metrics from SameUserOnly, because a scraper usually runs as a user of its own.
+	SharedMetrics bool
 	// SameUserOnly refuses the machine's other users, and the sidecars of other machines. dapr run
 	// sets it, by the environment variable DAPR_SAME_USER_ONLY.
 	SameUserOnly      bool
@@ -240,6 +242,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		DisableH2C:       truthy(env.get("DAPR_HTTP_DISABLE_H2C")),
 		ComponentSockets: env.get("DAPR_COMPONENTS_SOCKETS_FOLDER"),
 		SameUserOnly:     truthy(env.get("DAPR_SAME_USER_ONLY")),
+		SharedMetrics:    truthy(env.get("DAPR_SHARED_METRICS")),
 		InProject:        truthy(env.get("DAPR_ISOLATED_PROJECT")),
 
 		TrustAnchors: env.get("DAPR_TRUST_ANCHORS"),

@@ -12,6 +12,7 @@ import (
 // The ways to let another user in. Only the API can ask for a token.
 const (
 	adviceForAPI        = "run the app as the sidecar's user, or give both the same DAPR_API_TOKEN"
+	adviceForMetrics    = `to admit a scraper, give "dapr run" a fixed --metrics-port`
 	adviceForOtherPorts = "to admit all users, start the sidecar with DAPR_API_TOKEN and DAPR_SAME_USER_ONLY=false"
 )
 
@@ -38,8 +39,11 @@ func (s *Sidecar) refuseOtherUsers() {
 		return
 	}
 	l := s.listeners
-	others := s.guard("metrics, profiles or public port", adviceForOtherPorts)
-	for _, port := range []*net.Listener{&l.public, &l.metrics, &l.profile} {
+	if l.metrics != nil && !s.o.SharedMetrics {
+		l.metrics = s.guard("metrics", adviceForMetrics).Listener(l.metrics)
+	}
+	others := s.guard("profiles or public port", adviceForOtherPorts)
+	for _, port := range []*net.Listener{&l.public, &l.profile} {
 		if *port != nil {
 			*port = others.Listener(*port)
 		}

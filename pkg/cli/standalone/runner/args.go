@@ -103,6 +103,9 @@ func (o *RunOptions) sidecarEnv() []string {
 	if len(o.Command) == 0 { // another tool runs the app, perhaps behind a proxy, as Aspire and Docker do
 		env = append(env, "DAPR_APP_RESTART_CHECK=periodic")
 	}
+	if o.MetricsPort > 0 { // only a scraper needs a fixed port
+		env = append(env, "DAPR_SHARED_METRICS=true")
+	}
 	if o.Layout.ForNamespace(o.namespace()).Project() != "" {
 		env = append(env, "DAPR_ISOLATED_PROJECT=true")
 	}

@@ -123,6 +123,8 @@ func TestSidecarEnv(t *testing.T) {
 	o := RunOptions{Command: []string{"node"}, Env: []string{"DAPR_SAME_USER_ONLY=false"}, Layout: layout.Layout{Root: filepath.Join("home", ".dapr")}}
 	// The last value of a variable counts.
 	require.Equal(t, []string{"DAPR_SAME_USER_ONLY=true", "DAPR_SAME_USER_ONLY=false", "DAPR_RUNTIME_PATH=home"}, o.sidecarEnv())
+	o.MetricsPort = 9090
+	require.Contains(t, o.sidecarEnv(), "DAPR_SHARED_METRICS=true")
 
 	o.Command = nil
 	require.Contains(t, o.sidecarEnv(), "DAPR_APP_RESTART_CHECK=periodic")
