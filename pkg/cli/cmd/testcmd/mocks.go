@@ -21,7 +21,7 @@ func newCmdMock(f *cmdutil.Factory) *cobra.Command {
 	var a mocks.Answer
 	cmd := &cobra.Command{
 		Use:   "mock NAME",
-		Short: "Set a response of an app, an HTTPEndpoint, a binding, a model or an MCP server that --mock has replaced",
+		Short: "Set a response of an app, an HTTPEndpoint, a binding, a model or an MCP server that is mocked",
 		Example: `  dapr test mock payment --method charges --body '{"total": 30}'
   dapr test mock bank --method 'accounts/*' --verb GET --status 503 --count 2
   dapr test mock mail --operation create
