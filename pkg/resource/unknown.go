@@ -25,7 +25,7 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	inConfiguration := d.root == reflect.TypeFor[Configuration]()
 	misplaced := inConfiguration && restrictsAccess("spec."+name+".")
 	losesRules := inConfiguration && holds(field, p.value, isAccessField)
-	losesScopes := !inConfiguration && d.document != nil && likely == "" && isScopes(name, p.value)
+	losesScopes := !inConfiguration && likely == "" && isScopes(name, p.value) && d.lacksScopes()
 	losesLimit := inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning))
 	inRetries := strings.HasPrefix(path, retryEntries)
 	if _, top := fieldsOf(d.root)[name]; likely != "" {
@@ -141,6 +141,11 @@ func isScopes(name string, value *yaml.Node) bool {
 	_, nearMiss := yamlfile.Likely(name, []string{"scopes"})
 	value = followAlias(value)
 	return nearMiss && (value.Value != "" || len(value.Content) > 0)
+}
+
+// lacksScopes reports whether the document is a resource without scopes at its top level.
+func (d *decoder) lacksScopes() bool {
+	return d.document != nil && !slices.ContainsFunc(pairs(followAlias(d.document)), func(p pair) bool { return isScopes(p.key.Value, p.value) })
 }
 
 // isSelector accepts the fields that keep a resource from other apps.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/resourcecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Result is what Check has found.
@@ -164,7 +162,6 @@ func (c *checker) add(path string, err error) {
 
 func (c *checker) checkResource(r resource.Resource) {
 	h := r.Head()
-	markMisplacedScopes(h)
 	c.result.Mistakes = append(c.result.Mistakes, h.Warnings...)
 	for _, other := range c.byName[h.Name()] {
 		if other == r || h.Kind == resource.KindConfiguration { // an app names its Configuration by the file
@@ -182,24 +179,6 @@ func (c *checker) checkResource(r resource.Resource) {
 		c.checkMCPServer(r)
 	case *resource.Configuration:
 		c.checkResolverPaths(r)
-	}
-}
-
-// sectionOfField matches the start of a field's path: an item of spec.metadata, or a top-level section.
-var sectionOfField = regexp.MustCompile(`^(spec\.metadata\[\d+]|\w+)\.`)
-
-// markMisplacedScopes makes indented scopes count as a misspelled field, on which "dapr lint" fails. The mistake stays
-// harmless, because sidecars load such a resource.
-func markMisplacedScopes(h *resource.Header) {
-	if h.Kind == resource.KindConfiguration || len(h.Scopes) > 0 {
-		return
-	}
-	for _, w := range h.Warnings {
-		section := sectionOfField.FindString(w.Field)
-		if _, nearMiss := yamlfile.Likely(w.Field[len(section):], []string{"scopes"}); nearMiss && section != "" {
-			w.Meant = "scopes"
-			w.Message = "is ignored here, so every app loads the resource: move scopes to the top level, beside spec"
-		}
 	}
 }
 

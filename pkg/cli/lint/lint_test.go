@@ -75,7 +75,7 @@ func TestMisplacedScopes(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, result.Mistakes, 1, text)
 		require.Equal(t, meant, result.Mistakes[0].Meant, text)
-		require.True(t, result.Mistakes[0].Harmless, "a sidecar loads the resource")
+		require.Equal(t, meant == "", result.Mistakes[0].Harmless, "whether a sidecar loads %s", text)
 	}
 }
 
