@@ -206,8 +206,9 @@ func (p *Policy) policyFor(caller ID) (appPolicy, fit) {
 		{"", caller.Namespace == defaultNamespace, fitsDenials},
 	} {
 		app, found := p.apps[ID{Namespace: candidate.namespace, AppID: caller.AppID}]
-		if found && candidate.applies {
-			return app, min(candidate.fit, p.fitOfDomain(app.trustDomain, caller.TrustDomain))
+		overall := min(candidate.fit, p.fitOfDomain(app.trustDomain, caller.TrustDomain))
+		if found && candidate.applies && overall != fitsNot {
+			return app, overall
 		}
 	}
 	return appPolicy{}, fitsNot

@@ -255,3 +255,11 @@ func TestAPolicyThatNamesTheNamespaceComesFirst(t *testing.T) {
 	require.True(t, p.Allow(&ID{DefaultTrustDomain, "shop", "web"}, "refund", "POST").Allowed)
 	require.False(t, p.Allow(&ID{DefaultTrustDomain, "default", "web"}, "refund", "POST").Allowed)
 }
+
+func TestAPolicyOfAnotherTrustDomainHidesNoDenial(t *testing.T) {
+	p, err := NewPolicy(AccessRules{Namespace: "shop", DefaultAction: allow, Apps: []AppRules{
+		{AppID: "web", Namespace: "shop", TrustDomain: "corp", DefaultAction: allow}, {AppID: "web", DefaultAction: deny},
+	}})
+	require.NoError(t, err)
+	require.False(t, p.Allow(&ID{DefaultTrustDomain, "shop", "web"}, "refund", "POST").Allowed)
+}
