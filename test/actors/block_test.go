@@ -304,7 +304,7 @@ func TestAccessRulesAndAPIListsApplyToActors(t *testing.T) {
 	t.Parallel()
 	const head = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec:\n"
 	m := rig.NewMachine(t)
-	denying := rig.Given{Config: head + "  accessControl: {defaultAction: deny}"}
+	denying := rig.Given{Config: head + "  accessControl: {defaultAction: deny, policies: [{appId: till, defaultAction: allow}]}"}
 	apps := []*cartApp{{config: cartTypes}, {config: cartTypes}}
 	s := hostCarts(m, apps[0], denying)
 	hostCarts(m, apps[1], denying)
@@ -312,6 +312,7 @@ func TestAccessRulesAndAPIListsApplyToActors(t *testing.T) {
 		s.Call("POST", fmt.Sprint(carts, i, "/method/add"), "").Is(t, 200, "")
 	}
 	m.Start("web", rig.Given{}).Call("POST", carts+"a/method/add", "").IsError(t, 403, "ERR_PERMISSION_DENIED", "PUT /actors/Cart/a/method/add is denied")
+	m.Start("till", rig.Given{}).Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 
 	limited := m.Start("limited", rig.Given{Config: head + "  api: {denied: [{name: actors}]}"})
 	require.Equal(t, http.StatusNotFound, limited.Call("POST", carts+"a/method/add", "").Status)

@@ -63,3 +63,30 @@ func TestAccessRules(t *testing.T) {
 		callee.WaitLogOnce(rule)
 	}
 }
+
+func TestAccessRulesWithoutMTLS(t *testing.T) {
+	t.Parallel()
+	rules := func(ofPolicy, ofOthers string) string {
+		return "{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c}, spec: {accessControl: " +
+			"{defaultAction: " + ofOthers + ", policies: [{appId: web, defaultAction: " + ofPolicy + "}]}, " +
+			"nameResolution: {configuration: {multicast: false}}}}"
+	}
+	for name, c := range map[string]struct {
+		config    string
+		env       []string
+		web, till int
+	}{
+		"private, a policy denies": {config: rules("deny", "allow"), web: 403, till: 200},
+		"private, a policy allows": {config: rules("allow", "deny"), web: 200, till: 403},
+		"public, a policy denies":  {config: rules("deny", "allow"), env: []string{anyUser}, web: 403, till: 200},
+		"public, a policy allows":  {config: rules("allow", "deny"), env: []string{anyUser}, web: 403, till: 403},
+	} {
+		home := t.TempDir()
+		callee := start(t, "callee", rig.Given{Home: home, Env: c.env, Args: []string{"--app-port", httpApp(t, echo)}, Config: c.config})
+		callee.WaitFor("/v1.0/healthz")
+		for appID, status := range map[string]int{"web": c.web, "till": c.till} {
+			a := start(t, appID, rig.Given{Home: home}).Call(http.MethodGet, "/v1.0/invoke/callee/method/refund", "")
+			require.Equal(t, status, a.Status, "%s: %s: %s", name, appID, a.Body)
+		}
+	}
+}

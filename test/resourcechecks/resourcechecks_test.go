@@ -63,7 +63,7 @@ var (
 
 // samples has an entry for each check.
 var samples = map[string]sample{
-	"access policies without mTLS":  {config: fmt.Sprintf(guestPolicy, ""), lint: "policies: without mTLS, .* every caller is allowed"},
+	"access policies without mTLS":  {config: fmt.Sprintf(guestPolicy, ""), lint: "policies: without mTLS, .* these policies can only deny"},
 	"operations of access policies": {config: fmt.Sprintf(guestPolicy, ", operations: [{name: /a, action: allow}]"), lint: `operations\[0\]:? \(/a\) has no effect, because it has no httpVerb`},
 	"workflow access without mTLS":  {resources: document("WorkflowAccessPolicy", "p", fmt.Sprintf(grant, "")), lint: "without mTLS, .* believes the app ID"},
 	"workflow access without signing": {

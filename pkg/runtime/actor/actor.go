@@ -56,7 +56,7 @@ type Options struct {
 	// SetReady receives the reason why the sidecar is not ready as a host of actors, or "". It must not block.
 	SetReady func(reason string)
 	// CheckAccess returns an error if the app's access rules deny a request of another app.
-	CheckAccess func(ctx context.Context, req *app.Request) error
+	CheckAccess func(ctx context.Context, appID string, req *app.Request) error
 
 	// DialPlacement connects to placement. If it is nil, every operation fails.
 	DialPlacement func(ctx context.Context) (*grpc.ClientConn, error)

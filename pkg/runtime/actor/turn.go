@@ -124,7 +124,7 @@ func (b *Block) authorize(ctx context.Context, c *host.Call) error {
 	if err != nil {
 		return err
 	}
-	return b.o.CheckAccess(ctx, &app.Request{Verb: http.MethodPut, Path: methodPath(c.Actor, method)})
+	return b.o.CheckAccess(ctx, c.Caller.AppID, &app.Request{Verb: http.MethodPut, Path: methodPath(c.Actor, method)})
 }
 
 // handler runs the actors of one declaration.

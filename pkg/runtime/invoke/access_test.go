@@ -67,6 +67,18 @@ func TestAccessRulesForCallWithoutVerb(t *testing.T) {
 	require.NoError(t, resp.Close())
 }
 
+func TestAccessRulesForProxiedCallsWithoutMTLS(t *testing.T) {
+	policy, err := security.NewPolicy(security.AccessRules{DefaultAction: "allow", Apps: []security.AppRules{{AppID: "web", DefaultAction: "deny"}}})
+	require.NoError(t, err)
+	dir := t.TempDir()
+	start(t, dir, "orders", withApp(t, app.GRPC, serveTestService(t, identityApp{}))).block.access.Store(policy)
+	for appID, want := range map[string]codes.Code{"web": codes.PermissionDenied, "till": codes.OK} {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), appIDHeader, "orders")
+		_, err := testgrpc.NewTestServiceClient(start(t, dir, appID).api).UnaryCall(ctx, &testgrpc.SimpleRequest{})
+		require.Equal(t, want, status.Code(err), appID)
+	}
+}
+
 // Only the app's own sidecar may call its callbacks, except OnInvoke.
 func TestCallbacksAreNotProxied(t *testing.T) {
 	caller := grpcStacks(t)

@@ -404,9 +404,10 @@ func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Respons
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	req.Header["Dapr-Callee-App-Id"] = b.caller // this sidecar's app ID
-	metrics := b.metrics.caller(setCaller(ctx, req.Header, "Dapr-Caller-App-Id", "Dapr-Caller-Namespace"))
+	caller := setCaller(ctx, req.Header, "Dapr-Caller-App-Id", "Dapr-Caller-Namespace")
+	metrics := b.metrics.caller(caller.AppID)
 	metrics.received.Inc()
-	if err := b.checkAccess(ctx, req); err != nil {
+	if err := b.checkAccess(ctx, caller, req); err != nil {
 		metrics.sent(int(status.Code(err)))
 		return nil, err
 	}

@@ -135,9 +135,10 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 		return err
 	}
 	md.Set(calleeMD, b.o.AppID)
-	metrics := b.metrics.caller(setCaller(in.Context(), md, callerMD, callerNamespaceMD))
+	caller := setCaller(in.Context(), md, callerMD, callerNamespaceMD)
+	metrics := b.metrics.caller(caller.AppID)
 	metrics.received.Inc()
-	if err = nameDenial(b.checkAccess(in.Context(), &app.Request{Path: method})); err == nil {
+	if err = nameDenial(b.checkAccess(in.Context(), caller, &app.Request{Path: method})); err == nil {
 		leave := b.chains.enter(md["traceparent"], len(md[strings.ToLower(repeatedHeader)]) > 0)
 		end := b.traceProxied(in.Context(), method, md)
 		err = newProxied(in, method, md).forward(&b.once, b.callApp)

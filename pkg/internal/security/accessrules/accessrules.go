@@ -15,8 +15,8 @@ type App struct {
 	Namespace string
 	// InProject says that the namespace is that of an isolated project.
 	InProject bool
-	// OwnCallersOnly says that only sidecars of the same user and machine can call. Their certificates all have the
-	// default trust domain.
+	// OwnCallersOnly says that only sidecars of the same user and machine can call. They all have the default
+	// trust domain.
 	OwnCallersOnly bool
 }
 

@@ -31,18 +31,14 @@ func (c *checker) howToEnableMTLS(h *resource.Header) string {
 	return `set spec.mtls.enabled to true in the Configuration of each app, and start them with "dapr run", or with daprd --enable-mtls`
 }
 
-// checkCallersAreKnown warns of access policies that no call can match, because only a certificate identifies a caller.
+// checkCallersAreKnown warns of access policies that a caller can evade, because only a certificate proves its ID.
 func (c *checker) checkCallersAreKnown(config *resource.Configuration) {
 	control := config.Spec.AccessControl
 	if len(control.Policies) == 0 || !c.lacksMTLS(config.Head(), config) {
 		return
 	}
-	outcome := "denied"
-	if strings.EqualFold(control.DefaultAction, "allow") {
-		outcome = "allowed"
-	}
-	c.warning(config.Head(), "spec.accessControl.policies", "without mTLS, callers are not identified, so these policies have no effect and every caller is %s: %s",
-		outcome, c.howToEnableMTLS(config.Head()))
+	c.warning(config.Head(), "spec.accessControl.policies", `without mTLS, a caller can name any app ID, so outside "dapr run" these policies can only deny: %s`,
+		c.howToEnableMTLS(config.Head()))
 }
 
 // checkOperations reports the operations that have less effect than it seems. If nothing says which protocol the app
