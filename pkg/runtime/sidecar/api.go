@@ -154,7 +154,7 @@ func (v *servers) apply(s *Sidecar, c *resource.Configuration) error {
 // serve starts all servers. They run until the context ends, then finish
 // running calls within the grace period. start runs a function in a goroutine.
 func (s *Sidecar) serve(ctx context.Context, start func(func() error)) {
-	l, v := s.listeners, s.servers
+	l, v := s.guardedListeners(), s.servers
 	start(func() error { return v.http.Serve(ctx, l.http...) })
 	start(func() error { return v.grpc.Serve(ctx, l.grpc...) })
 	start(func() error { return v.internal.Serve(ctx, l.internal) })

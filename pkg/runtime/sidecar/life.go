@@ -62,7 +62,6 @@ func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 			return err
 		}
 	}
-	s.refuseOtherUsers() // not earlier, because a pause needs the bare listeners
 	set, err := s.load(ctx)
 	if err == nil {
 		s.askForLocalServices(ctx)

@@ -3,6 +3,7 @@ package sidecar
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -32,13 +33,13 @@ func (o *Options) checkUsersAreKnown(api net.Listener) error {
 	return nil
 }
 
-// refuseOtherUsers keeps the machine's other users away from each port that asks for no secret. The port for other
-// sidecars always asks for one, and the API does if it has a token.
-func (s *Sidecar) refuseOtherUsers() {
+// guardedListeners returns the listeners to serve. They keep the machine's other users away from each port that asks for
+// no secret. The port for other sidecars always asks for one, and the API does if it has a token.
+func (s *Sidecar) guardedListeners() listeners {
+	l := *s.listeners
 	if !s.o.refusesOtherUsers() {
-		return
+		return l
 	}
-	l := s.listeners
 	if l.metrics != nil && !s.o.SharedMetrics {
 		l.metrics = s.guard("metrics", adviceForMetrics).Listener(l.metrics)
 	}
@@ -49,14 +50,17 @@ func (s *Sidecar) refuseOtherUsers() {
 		}
 	}
 	if s.o.APIToken != "" {
-		return
+		return l
 	}
 	api := s.guard("API", adviceForAPI)
+	l.http = slices.Clone(l.http)
+	l.grpc = slices.Clone(l.grpc)
 	for _, several := range [][]net.Listener{l.http, l.grpc} {
 		for i := range several {
 			several[i] = api.Listener(several[i])
 		}
 	}
+	return l
 }
 
 // guard returns a guard that warns once of each user, because SDKs may hide the response, and retry for ever.

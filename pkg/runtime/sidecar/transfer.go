@@ -80,7 +80,7 @@ func (s *Sidecar) movingApp(states *state.Block) storemove.App {
 // runTransfer is runParts for a transfer sidecar. It does not reload, so that all rows belong to one store.
 func (s *Sidecar) runTransfer(ctx context.Context, set *resource.Settings) error {
 	group, ctx := errgroup.WithContext(ctx)
-	l := s.listeners
+	l := s.guardedListeners()
 	tried := make(chan struct{})
 	s.ready.Set(health.TargetServers, "starting")
 	group.Go(func() error { return s.opener.Run(ctx, s.declaredIn(set), nil, func() { close(tried) }) })
