@@ -202,7 +202,9 @@ func (h history) fits(at int, a *protos.WorkflowAction) bool {
 	case created.GetOrigin() == nil || timer.GetOrigin() == nil:
 		return true
 	case was.Kind != now.Kind:
-		return h.hasPassedTimer(at)
+		// With the same due time, the recorded timer is the one that the code would have created.
+		isDueAlike := created.GetFireAt().AsTime().Equal(timer.GetFireAt().AsTime())
+		return isDueAlike || h.hasPassedTimer(at)
 	}
 	return strings.EqualFold(was.Name, now.Name)
 }

@@ -25,8 +25,10 @@ func TestAChangedWaitIsAMismatch(t *testing.T) {
 		"upgrade from no names":  {1, ``, `name:"a"`, ""},
 		"a renamed sleep":        {0, `name:"a"`, `name:"b"`, ""},
 		"a sleep after a wait":   {1, `name:"a" createTimer{}`, `name:"b" createTimer{}`, ""},
-		"a sleep before a wait":  {1, `externalEvent{name:"a"}`, `createTimer{}`, "step 1 of w was a wait for the event a, and is now a timer"},
-		"that sleep removed":     {1, `createTimer{}`, `externalEvent{name:"a"}`, "step 1 of w was a timer, and is now a wait for the event a"},
+		"a sleep before a wait":  {1, `externalEvent{name:"a"}`, `fireAt{seconds:9} createTimer{}`, "step 1 of w was a wait for the event a, and is now a timer"},
+		"that sleep removed":     {1, `fireAt{seconds:9} createTimer{}`, `externalEvent{name:"a"}`, "step 1 of w was a timer, and is now a wait for the event a"},
+		"a sleep becomes a wait": {1, `fireAt{seconds:9} createTimer{}`, `fireAt{seconds:9} externalEvent{name:"a"}`, ""},
+		"a wait becomes a sleep": {1, `fireAt{seconds:9} externalEvent{name:"a"}`, `fireAt{seconds:9} createTimer{}`, ""},
 		"upgrade to origins":     {1, ``, `externalEvent{name:"a"}`, ""},
 		"downgrade from origins": {1, `externalEvent{name:"a"}`, ``, ""},
 		"another case in Python": {1, `externalEvent{name:"a"}`, `externalEvent{name:"A"}`, ""},
@@ -54,7 +56,7 @@ func TestAPassedSleepMayBecomeAWait(t *testing.T) {
 		var req protos.WorkflowRequest
 		var res protos.WorkflowResponse
 		require.NoError(t, prototext.Unmarshal([]byte("pastEvents:["+history+"]"), &req))
-		require.NoError(t, prototext.Unmarshal([]byte(`actions:[{id:1 createTimer{externalEvent{name:"skip"}}}, {id:2 scheduleTask{name:"pay"}}]`), &res))
+		require.NoError(t, prototext.Unmarshal([]byte(`actions:[{id:1 createTimer{fireAt{seconds:9} externalEvent{name:"skip"}}}, {id:2 scheduleTask{name:"pay"}}]`), &res))
 		assert.Equal(t, fits, replay.Checkpoints(req.GetPastEvents())[0].Compare(&res) == nil, history)
 	}
 }
