@@ -164,10 +164,10 @@ func manageOverHTTP(t *testing.T, a *app, base string) {
 		Properties                              map[string]string
 	}
 	post := func(path, body string) { a.Call(http.MethodPost, base+path, body).Is(t, http.StatusAccepted, "{}") }
-	start := func() {
-		a.Call(http.MethodPost, base+"greet/start?instanceID=one", `"hello"`).Is(t, http.StatusAccepted, `{"instanceID":"one"}`)
+	start := func(input string) {
+		a.Call(http.MethodPost, base+"greet/start?instanceID=one", input).Is(t, http.StatusAccepted, `{"instanceID":"one"}`)
 	}
-	start()
+	start(`"hello"`)
 	post("one/pause", "")
 	assert.Equal(t, "SUSPENDED", getJSON[state](a, base+"one").RuntimeStatus)
 	post("one/resume", "")
@@ -176,7 +176,7 @@ func manageOverHTTP(t *testing.T, a *app, base string) {
 	assert.Equal(t, state{"one", "greet", "COMPLETED", map[string]string{
 		"dapr.workflow.input": `"hello"`, "dapr.workflow.output": `"HELLO BOB"`, "dapr.workflow.custom_status": "asking",
 	}}, getJSON[state](a, base+"one"))
-	start()
+	start(`"hi"`)
 	post("one/terminate", "")
 	assert.Equal(t, "TERMINATED", getJSON[state](a, base+"one").RuntimeStatus)
 	post("one/purge", "")

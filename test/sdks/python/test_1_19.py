@@ -44,6 +44,10 @@ class Version119(unittest.TestCase):
             workflows.raise_workflow_event("same", "amount", data=5, **bank)
             self.assertEqual(result("same", **bank), ["bank", 5])
 
+            with self.assertRaises(grpc.RpcError) as duplicate:
+                workflows.schedule_new_workflow("transfer", instance_id="same", **bank)
+            self.assertEqual(duplicate.exception.code(), grpc.StatusCode.ALREADY_EXISTS)
+            workflows.purge_workflow("same", **bank)
             workflows.schedule_new_workflow("transfer", instance_id="same", **bank)
             workflows.terminate_workflow("same", **bank)
             reaches("same", WorkflowStatus.TERMINATED, **bank)

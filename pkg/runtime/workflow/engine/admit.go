@@ -248,6 +248,9 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 		if sameCreation(d.start, start) || in.hasContinued(start) {
 			return in.admitRepeatedStart(r, start)
 		}
+		if !nested && in.isDuplicate(start) {
+			return in.errDuplicate()
+		}
 		if err := in.checkReuse(r.caller, start, unique); err != nil {
 			return err
 		}

@@ -138,6 +138,7 @@ func TestAnIDIsFreeOnceItsInstanceHasEnded(t *testing.T) {
 
 		require.NoError(t, env.raise("kid", "go", 1))
 		require.NoError(t, env.raise("kid", "go", 2))
+		time.Sleep(duplicateWindow)
 		require.NoError(t, env.create("await", "kid"))
 		require.NoError(t, env.raise("kid", "go", 3))
 		assert.Equal(t, "3", env.output("kid"))

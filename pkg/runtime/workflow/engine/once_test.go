@@ -108,6 +108,7 @@ func TestADeliveryTellsInstancesWithTheSameIDApart(t *testing.T) {
 		require.NoError(t, env.raiseOnce("a", 5))
 		assert.Equal(t, "5", env.output("a"))
 
+		time.Sleep(duplicateWindow)
 		require.NoError(t, env.create("await", "a"))
 		require.NoError(t, env.raiseOnce("a", 5))
 		require.NoError(t, env.raiseOnce("a", 6))

@@ -13,8 +13,8 @@ import (
 )
 
 // Create starts an instance. The request must have an id, which may be that of an instance that has ended, unless it
-// asks for a unique one. Create returns after the first turn, or once the instance is stored if it is queued, has a start time, finds
-// no worker, has its turn deferred, or is in another app.
+// asks for a unique one or is a duplicate (isDuplicate). Create returns after the first turn, or once the instance is stored if
+// it is queued, has a start time, finds no worker, has its turn deferred, or is in another app.
 //
 // Like the other operations that take a request, it is about the app that the request's router names.
 func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) error {

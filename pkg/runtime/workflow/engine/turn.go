@@ -291,6 +291,7 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	start.GetExecutionStarted().ParentTraceContext = r.engine.opts.Observer.Continuing(r.ctx, t.started)
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
 	carryChildren(start, t)
+	carryInputDigest(start, t.started)
 	workflowhistory.SetLastFailedRun(start, workflowhistory.LastFailedRun(t.started))
 	t.discarded = append(t.discarded, t.notCarried(events[1:])...)
 	raised.RestoreCarried(start, events[1:], t.request)
