@@ -15,7 +15,6 @@ func TestXunit(t *testing.T) {
 	require.NoError(t, os.CopyFS(filepath.Join(m.dir, "my-shop/xunit"), os.DirFS("xunit")))
 	m.sh(t, "dapr test init xunit my-shop/xunit")
 	m.sh(t, "dapr new sharp --language csharp && cp sharp/Tests/CheckoutTests.cs my-shop/xunit")
-	m.sh(t, `sed -i 's/new { item/new { id = "o1", item/' my-shop/xunit/CheckoutTests.cs`) // The Go app needs the order's ID.
 	m.sh(t, "dotnet build my-shop/xunit --disable-build-servers --output my-shop/xunit/bin")
 
 	const runner = "dotnet my-shop/xunit/bin/runner.dll"

@@ -11,7 +11,7 @@ spec:
   workflow:
     stateRetentionPolicy:
       completed: 168h
-      anyTerminal: 720h                  # failures stay longer, for a retry
+      terminated: 720h                   # a failed instance stays until you retry or purge it
     maxConcurrentWorkflowInvocations: 50
     maxConcurrentActivityInvocations: 20
     # These workflows and activities are those of the other samples. Name your own.

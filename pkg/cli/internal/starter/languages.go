@@ -14,8 +14,6 @@ type language struct {
 	runner, testDir string
 	// testCommand runs the tests of the project in the directory DIR.
 	testCommand string
-	// randomIDs tells that the app chooses the ID of an order, instead of the caller.
-	randomIDs bool
 }
 
 var languages = map[string]language{
@@ -37,16 +35,8 @@ var languages = map[string]language{
 	},
 	"csharp": {
 		title: "C#", needs: ".NET 10", runner: "xunit", testDir: "Tests",
-		testCommand: "dotnet test DIR", randomIDs: true,
+		testCommand: "dotnet test DIR",
 	},
-}
-
-// repeats is what the project's README says about a repeated order.
-func (l language) repeats() string {
-	if l.randomIDs {
-		return "Each request places a new order with a random ID, so a repeated request charges again."
-	}
-	return "The `id` in `order.json` names the order, so a repeated request charges only once. Change it to place another order."
 }
 
 // Languages returns the names of the languages, sorted.

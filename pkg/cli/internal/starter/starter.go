@@ -67,7 +67,6 @@ func New(name, languageName, system string) (*Project, error) {
 	readme := filepath.Join(name, "README.md")
 	inside := l.commands(".", system)
 	p.files[readme] = strings.Replace(p.files[readme], "COMMANDS", inside.Run+"\n"+inside.Order+"\n"+inside.Test, 1)
-	p.files[readme] = strings.Replace(p.files[readme], "REPEATS", l.repeats(), 1)
 
 	setup, err := testsetup.New(l.runner, filepath.Join(name, l.testDir))
 	if err != nil {

@@ -67,7 +67,8 @@ func TestFiles(t *testing.T) {
 			}
 			assert.Contains(t, got["dapr.yaml"], "\ndashboard: true\n")
 			assert.Contains(t, got["README.md"], "\ndapr run -f .\ndapr invoke -a orders -m orders -f order.json\n")
-			assert.Equal(t, strings.Contains(got["order.json"], `"id"`), strings.Contains(got["README.md"], "charges only once"))
+			assert.Contains(t, got["order.json"], `"id"`)
+			assert.NotRegexp(t, `anyTerminal:|failed:`, got["config.yaml"], "retention keeps failed workflows")
 			assert.NotContains(t, got["package-lock.json"], `"resolved"`, "a lock file names no registry")
 			for path := range got {
 				assert.NotRegexp(t, `(^|/)(\.\w+|__pycache__|node_modules|target|bin|obj)/`, path, "a tool has written into _templates")

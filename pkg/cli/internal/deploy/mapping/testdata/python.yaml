@@ -375,6 +375,6 @@ spec:
       maxInterval: 5m0s
     onCodeMismatch: stall
     stateRetentionPolicy:
-      anyTerminal: 720h0m0s
       completed: 168h0m0s
+      terminated: 720h0m0s
 

@@ -16,12 +16,17 @@ app.post("/orders", async (req, res) => {
   if (!hasId || typeof item !== "string" || item === "" || typeof total !== "number" || total <= 0) {
     return res.status(400).send("An order needs an id (letters, digits or dashes), an item and a positive total.");
   }
-  // The caller chooses the ID, so a repeated request charges once. Without this check, an ended workflow would run again.
+  // The caller chooses the ID, so a repeated request charges once. This check also covers a late or changed one.
   if (await dapr.state.get("statestore", `order-${id}`)) {
     return res.status(202).json({ id, note: "This order exists already. Give a new order another id." });
   }
-  // Unlike DaprWorkflowClient, this client uses HTTP, and so continues the request's trace.
-  await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total, trace: currentTrace() }, id);
+  try {
+    // Unlike DaprWorkflowClient, this client uses HTTP, and so continues the request's trace.
+    await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total, trace: currentTrace() }, id);
+  } catch (error) {
+    // 409 says that an earlier request has started the order. The SDK has the status only in its message.
+    if (!String(error).endsWith('"status":409}')) throw error;
+  }
   const { error } = await dapr.state.save("statestore", [{ key: `order-${id}`, value: { item, total } }]);
   if (error) throw error; // The SDK does not throw it.
   res.status(202).json({ id });

@@ -28,7 +28,7 @@ app = FastAPI(lifespan=run_workflows)
 app.middleware("http")(continue_trace)
 
 
-# The caller chooses the ID, so a repeated request charges once. Without the check, an ended workflow would run again.
+# The caller chooses the ID, so a repeated request charges once. The check also covers a late or changed one.
 @app.post("/orders", status_code=202)
 def place_order(order: NewOrder) -> dict[str, str]:
     if workflows.get_workflow_state(order.id):

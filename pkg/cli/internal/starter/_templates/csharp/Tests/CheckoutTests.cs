@@ -42,7 +42,7 @@ public class CheckoutTests : IClassFixture<DaprEnvironment>
         Assert.Equal(6, dapr.Calls(to: "billing").Count);
     }
 
-    string? Order(string item, decimal total) => (string?)dapr.Invoke("orders", "orders", new { item, total })?["id"];
+    string? Order(string item, decimal total) => (string?)dapr.Invoke("orders", "orders", new { id = $"{item}-1", item, total })?["id"];
 
     string? Result(string? id) => (string?)dapr.Invoke("orders", $"orders/{id}")?["result"];
 }

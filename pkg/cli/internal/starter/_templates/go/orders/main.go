@@ -59,7 +59,7 @@ func (a app) placeOrder(ctx context.Context, r *http.Request) (int, any) {
 	if !validID.MatchString(order.ID) || order.Item == "" || order.Total <= 0 {
 		return http.StatusBadRequest, errors.New("an order needs an id (letters, digits or dashes), an item and a positive total")
 	}
-	// The caller chooses the ID, so a repeated request charges once. Without this check, an ended workflow would run again.
+	// The caller chooses the ID, so a repeated request charges once. This check also covers a late or changed one.
 	switch _, err := a.workflows.FetchWorkflowMetadata(ctx, order.ID); {
 	case err == nil:
 		return http.StatusAccepted, map[string]string{"id": order.ID, "note": "This order exists already. Give a new order another id."}

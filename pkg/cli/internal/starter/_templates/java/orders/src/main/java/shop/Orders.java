@@ -14,6 +14,7 @@ import org.springframework.http.HttpStatus;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.util.StringUtils;
 import org.springframework.web.bind.annotation.*;
+import org.springframework.web.client.HttpClientErrorException;
 import org.springframework.web.client.RestClient;
 import org.springframework.web.server.ResponseStatusException;
 
@@ -52,15 +53,19 @@ public class Orders {
     if (!hasId || !StringUtils.hasText(order.item()) || order.total() == null || order.total().signum() <= 0) {
       throw new ResponseStatusException(HttpStatus.BAD_REQUEST, "An order needs an id (letters, digits or dashes), an item and a positive total.");
     }
-    // The caller chooses the ID, so a repeated request charges once. Without this check, an ended workflow would run again.
+    // The caller chooses the ID, so a repeated request charges once. This check also covers a late or changed one.
     var earlier = sidecar.get().uri("/v1.0/state/statestore/order-{id}", id)
         .header("traceparent", traceparent).retrieve().body(String.class);
     if (earlier != null) {
       return Map.of("id", id, "note", "This order exists already. Give a new order another id.");
     }
-    // Unlike DaprWorkflowClient, the HTTP API continues the request's trace.
-    sidecar.post().uri("/v1.0/workflows/dapr/Checkout/start?instanceID={id}", id)
-        .header("traceparent", traceparent).body(order).retrieve().toBodilessEntity();
+    try {
+      // Unlike DaprWorkflowClient, the HTTP API continues the request's trace.
+      sidecar.post().uri("/v1.0/workflows/dapr/Checkout/start?instanceID={id}", id)
+          .header("traceparent", traceparent).body(order).retrieve().toBodilessEntity();
+    } catch (HttpClientErrorException.Conflict duplicate) {
+      // An earlier request has started the order.
+    }
     sidecar.post().uri("/v1.0/state/statestore").header("traceparent", traceparent)
         .body(List.of(Map.of("key", "order-" + id, "value", order))).retrieve().toBodilessEntity();
     return Map.of("id", id);
