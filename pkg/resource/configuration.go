@@ -323,9 +323,9 @@ type Workflow struct {
 	// ActivityConcurrencyLimits limits the concurrency and the rate of individual activities, by name.
 	ActivityConcurrencyLimits []ConcurrencyLimit   `json:"activityConcurrencyLimits,omitempty"`
 	StateRetentionPolicy      StateRetentionPolicy `json:"stateRetentionPolicy,omitzero"`
-	// OnCodeMismatch says what happens to an instance whose history does not fit the
-	// app's code: it can "fail", as in Dapr, or "stall" until a worker with the right
-	// code connects. Default: fail.
+	// OnCodeMismatch says what happens to an instance whose workflow or activity is not
+	// registered, or whose history does not fit the app's code: it can "stall" until a
+	// worker with the right code connects, or "fail", as in Dapr. Default: stall.
 	OnCodeMismatch string `json:"onCodeMismatch,omitempty"`
 	// ActivityDispatchMode says which replica runs an activity that is subject to a concurrency limit: with
 	// "pull" it goes to any replica with a free slot, and with "hashed" it waits for the replica that its ID

@@ -156,3 +156,6 @@ func (m MetricSpec) WorkflowBuckets() []float64 {
 	slices.Sort(buckets)
 	return slices.Compact(buckets)
 }
+
+// FailsOnCodeMismatch reports whether OnCodeMismatch is "fail".
+func (w *Workflow) FailsOnCodeMismatch() bool { return strings.EqualFold(w.OnCodeMismatch, "fail") }

@@ -66,7 +66,7 @@ func TestFollowingTheAdvice(t *testing.T) {
 		"detailed":  {"input", patch, ""},
 	}
 	names := slices.Sorted(maps.Keys(cases))
-	s := newShop(t, rig.Given{Config: stallOnMismatch})
+	s := newShop(t, rig.Given{})
 	code := func(deployment string) []string { return python(t, "1.19", "quotes.py", deployment) }
 	command := func(deployment string) []string { return append([]string{"--"}, code(deployment)...) }
 	start := func(name, id string) { s.start(name, id, "tea", id, "timerCreated") }

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-const stallOnMismatch = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: config}\nspec: {workflow: {onCodeMismatch: stall}}\n"
+const emptyConfiguration = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: config}\n"
 
 func TestARollbackHealsEveryInstance(t *testing.T) {
 	tier.Second(t, "needs the SDKs of three languages")
@@ -31,7 +31,7 @@ func TestARollbackHealsEveryInstance(t *testing.T) {
 	for name, command := range map[string][]string{"go": {filepath.Join(bin, "orders")}, "python": python(t, "1.19", "orders.py"), "javascript": {node, script}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newShop(t, rig.Given{Config: stallOnMismatch})
+			s := newShop(t, rig.Given{Config: emptyConfiguration})
 			deploy := func(steps string) { s.deploy(slices.Concat(command, strings.Fields(steps))) }
 			changes := []struct{ id, steps, why string }{
 				{"reordered", "charge reserve pack", "step 1 of order was reserve, and is now charge"},
@@ -61,7 +61,7 @@ func TestARollbackHealsEveryInstance(t *testing.T) {
 
 			s.start("order", "unprotected", "tea", "unprotected", `"name":"pack"`)
 			s.await("unprotected", `"kind":"event"`)
-			require.NoError(t, os.WriteFile(s.ConfigFile, []byte(strings.Replace(stallOnMismatch, "stall", "fail", 1)), 0o600))
+			require.NoError(t, os.WriteFile(s.ConfigFile, []byte(emptyConfiguration+"spec: {workflow: {onCodeMismatch: fail}}\n"), 0o600))
 			s.Signal(syscall.SIGHUP)
 			s.WaitLog("Dapr has reloaded")
 			deploy("reserve charge")

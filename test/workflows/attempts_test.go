@@ -47,7 +47,7 @@ func TestASignedInstanceOutlastsTheFailuresOfAnotherApp(t *testing.T) {
 	m := rig.NewMachine(t)
 	const signed = "features: [{name: WorkflowHistorySigning, enabled: true}]"
 	shop := startApp(m, "shop", withMTLS(m, rig.Given{Config: configuration(
-		"{" + signed + ", workflow: {activityRetries: [{maxAttempts: 2, interval: 1h}], onFailure: [{action: stall}]}}")}))
+		"{" + signed + ", workflow: {activityRetries: [{maxAttempts: 2, interval: 1h}], onFailure: [{action: stall}], onCodeMismatch: fail}}")}))
 	bank := startApp(m, "bank", withMTLS(m, rig.Given{Config: configuration("{" + signed + ", api: {denied: [{name: workflows, version: v1, protocol: http}]}}")}))
 	shop.work(trustCode())
 	bank.work(failingCode(2))

@@ -88,5 +88,7 @@ func TestStartsAndEventsWithoutAWorkerOutlastTheSidecar(t *testing.T) {
 	for _, id := range append(ids, "entity") {
 		assert.Equal(t, "COMPLETED", a.result(id), id)
 	}
-	assert.Equal(t, "FAILED workflow named 'ordr' is not registered (did you mean the workflow order?)", a.result("misspelled"))
+	a.waitStatus("misspelled", "STALLED")
+	stalled := getJSON[workflowapi.Page](a, workflowapi.Path+"?status=STALLED").Instances
+	assert.Equal(t, "Code mismatch: the workflow ordr is not registered (did you mean the workflow order?)", stalled[0].Stall)
 }

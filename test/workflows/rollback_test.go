@@ -18,8 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
-var stallOnMismatch = configuration("{workflow: {onCodeMismatch: stall}}")
-
 // order returns a workflow that runs two activities, takes two events, and runs the activity ship.
 func order(first, second string) code {
 	c := code{activities: make(map[string]task.Activity)}
@@ -81,20 +79,20 @@ func stallOrders(a *app, ids []api.InstanceID) (stop func()) {
 
 func TestARollbackHealsEveryInstance(t *testing.T) {
 	t.Parallel()
-	right, given := order("reserve", "charge"), rig.Given{Config: stallOnMismatch}
+	right := order("reserve", "charge")
 	for name, rollBack := range map[string]func(m *rig.Machine, a *app, stopBadCode func()) *app{
 		"beside the bad code": func(_ *rig.Machine, a *app, _ func()) *app {
 			a.work(right)
 			return a
 		},
 		"on another replica, beside the bad code": func(m *rig.Machine, a *app, _ func()) *app {
-			startApp(m, "shop", given).work(right)
+			startApp(m, "shop", rig.Given{}).work(right)
 			return a
 		},
 		"after a restart": func(m *rig.Machine, a *app, stopBadCode func()) *app {
 			stopBadCode()
 			a.Kill()
-			a = startApp(m, "shop", given)
+			a = startApp(m, "shop", rig.Given{})
 			a.work(right)
 			return a
 		},
@@ -102,7 +100,7 @@ func TestARollbackHealsEveryInstance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := rig.NewMachine(t)
-			a := startApp(m, "shop", given)
+			a := startApp(m, "shop", rig.Given{})
 			ids := startOrders(a, 12)
 			a = rollBack(m, a, stallOrders(a, ids))
 			for _, id := range ids {
@@ -114,14 +112,14 @@ func TestARollbackHealsEveryInstance(t *testing.T) {
 
 func TestAnOperatorSeesWhichCodeInstancesWaitFor(t *testing.T) {
 	t.Parallel()
-	a := startApp(rig.NewMachine(t), "shop", rig.Given{Config: configuration("{}")})
+	a := startApp(rig.NewMachine(t), "shop", rig.Given{Config: configuration("{workflow: {onCodeMismatch: fail}}")})
 	ids := startOrders(a, 4)
 	stop := a.work(code{})
 	require.NoError(t, a.client.RaiseEvent(a.ctx(), ids[3], "go"))
 	assert.Regexp(t, "^FAILED workflow named 'order' is not registered .*spec.workflow.onCodeMismatch", a.result(ids[3]))
 	stop()
 
-	require.NoError(t, os.WriteFile(a.ConfigFile, []byte(stallOnMismatch), 0o600))
+	require.NoError(t, os.WriteFile(a.ConfigFile, []byte(configuration("{}")), 0o600))
 	a.Signal(syscall.SIGHUP)
 	a.WaitLog("Dapr has reloaded")
 	stop = stallOrders(a, ids[:3])
@@ -142,7 +140,7 @@ func TestAnOperatorSeesWhichCodeInstancesWaitFor(t *testing.T) {
 
 func TestAnOpenActivityWaitsForAWorkerThatHasIt(t *testing.T) {
 	t.Parallel()
-	a := startApp(rig.NewMachine(t), "shop", rig.Given{Config: stallOnMismatch})
+	a := startApp(rig.NewMachine(t), "shop", rig.Given{})
 	slow := order("reserve", "charge")
 	running, begin := context.WithCancel(t.Context())
 	slow.activities["charge"] = func(task.ActivityContext) (any, error) {

@@ -2,12 +2,14 @@ package workflow
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
@@ -105,6 +107,9 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 		w.block.addSpellingHint(ctx, req, res)
 		failures.AddCause(req, res)
 	}
+	if e, ok := errors.AsType[*matching.Error](err); ok && e.Cause == replay.WorkflowMissing {
+		e.Detail = w.block.spellingHint(ctx, e.Workflow)
+	}
 	return res, err
 }
 
@@ -112,7 +117,7 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 // blocks until there is a result, and does not change the request. ctx ends only the wait before the activity begins.
 //
 // A *workers.TooLargeError is permanent, and the caller tries again after other errors. After workers.ErrWorkerGone, the
-// activity may have run. With onCodeMismatch set to stall, a worker that lacks the activity causes an error too.
+// activity may have run. Unless onCodeMismatch is fail, a worker that lacks the activity causes an error too.
 func (b *Block) runActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if b.o.MCP == nil || !mcpworkflow.Reserved(req.GetName()) {
 		res, err := b.pool.RunActivity(ctx, req)

@@ -114,6 +114,7 @@ func (b *Block) spellingHint(ctx context.Context, workflow string) string {
 }
 
 // addSpellingHint extends the failure with which a worker responds to the start of a workflow that it does not know.
+// Only onCodeMismatch: fail lets such a response through.
 func (b *Block) addSpellingHint(ctx context.Context, req *protos.WorkflowRequest, res *protos.WorkflowResponse) {
 	fails := func(a *protos.WorkflowAction) bool { return a.GetCompleteWorkflow().GetFailureDetails() != nil }
 	if len(req.GetPastEvents()) > 0 || !slices.ContainsFunc(res.GetActions(), fails) {

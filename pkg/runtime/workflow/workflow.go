@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -193,7 +192,7 @@ func New(o Options) *Block {
 	})
 	b.matcher = matching.New(matching.Options{
 		AppID: o.AppID, Workers: b.pool, ActorType: activity.Type(o.Namespace, o.AppID), Placement: o.Actors.Placement(), Peers: o.Actors.Host(),
-		Stalls: func() bool { return strings.EqualFold(b.config.Load().Spec.Workflow.OnCodeMismatch, "stall") },
+		Stalls: func() bool { return !b.config.Load().Spec.Workflow.FailsOnCodeMismatch() },
 	})
 	b.watcher = timeouts.New(o.AppID, b.timeLimit, o.Clock, o.Hooks != nil)
 	b.activities = activity.New(activity.Options{

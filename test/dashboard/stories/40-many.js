@@ -61,6 +61,7 @@ export default async ({ page, home, open, done, check, dapr, start, until }) => 
   await until("the start is stored", () => dapr("workflow", "run", "unknown", "--app-id", "many", "--instance-id", "n100").then(() => true, () => false));
   for (const id of names(52).slice(1)) await post(`workflows/dapr/unknown/start?instanceID=${id}`, 1);
   await walk("workflows?app=many", rows, names(52));
+  await dapr("workflow", "terminate", "--all", "--app-id", "many"); // later stories list all jobs
 
   const waiting = "events?pubsub=pubsub&topic=unanswered&app=many&of=waiting";
   await until("the app has subscribed", async () => (await dapr("topics")).includes("unanswered"));

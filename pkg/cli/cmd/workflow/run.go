@@ -1,6 +1,9 @@
 package workflow
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
@@ -18,7 +21,8 @@ func newCmdRun(opts *options) *cobra.Command {
 		Long: `Start an instance of a workflow, and print its ID. The command returns after the first
 turn of the workflow. If the instance has a start time, is queued or finds no worker, the
 command returns once it is stored; "dapr workflow explain" says why it waits. The ID of an
-instance that has ended can be used again, which replaces its history.
+instance that has ended can be used again, which replaces its history. For 10 minutes after
+a completion, a start with the same name and input is refused as a duplicate.
 
 With --wait, the command waits for the instance to end, and prints its output. It fails if
 the instance fails, stalls or is terminated. Ctrl-C ends only the wait.`,
@@ -36,9 +40,9 @@ the instance fails, stalls or is terminated. Ctrl-C ends only the wait.`,
 				if wait {
 					return opts.awaitResult(cmd, app, id, output)
 				}
-				// A worker fails a workflow whose name it does not know, and the start still succeeds.
-				if i, err := app.Get(cmd.Context(), id); err == nil && i.Status == "FAILED" {
-					defer opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "It has failed already: %s", i.Failure)
+				// The start succeeds even if no worker knows the workflow's name.
+				if i, err := app.Get(cmd.Context(), id); err == nil && (i.Status == "FAILED" || i.Status == "STALLED") {
+					defer opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "It has %s already: %s", strings.ToLower(i.Status), cmp.Or(i.Failure, i.Stall))
 				}
 				return opts.Done(output, workflowapi.Started{ID: id}, "Workflow instance started successfully: %s", id)
 			})

@@ -28,6 +28,10 @@ type Comparison struct {
 	// same has the steps whose input and target app equal the recorded ones. changed has the other steps, with inputs in
 	// canonical JSON.
 	same, changed []recorded
+	// lastAdded is the index in changed at which the steps of the last Add begin.
+	lastAdded int
+	// random has an item for each activity and child that AddRepeat has seen.
+	random map[Step]randomPart
 }
 
 // recorded is an activity or a child workflow of the history, paired with its replay. was has the input and target app
@@ -61,6 +65,7 @@ func (c *Comparison) Add(point Checkpoint, response *protos.WorkflowResponse) *M
 		c.history = point.history
 		c.copied = point.history.copiedPart()
 	}
+	c.lastAdded = len(c.changed)
 	return point.compare(response, func(at int, a *protos.WorkflowAction) {
 		e := c.history[at]
 		was, ok := callOfEvent(e)
@@ -150,6 +155,7 @@ type key struct {
 // pay(C). Steps with different names often share an input, such as an order ID, so they count as reordered only if each
 // gets the other's input.
 func (c *Comparison) Moved() *Mismatch {
+	candidates := c.withoutRandom()
 	for _, view := range views {
 		type exchange struct{ was, now call }
 		var (
@@ -157,7 +163,7 @@ func (c *Comparison) Moved() *Mismatch {
 			owners    = make(map[key]int)
 			exchanges = make(map[exchange]int)
 		)
-		for _, r := range c.changed {
+		for _, r := range candidates {
 			if r.was, r.now = view(r.was), view(r.now); r.was != r.now {
 				changed = append(changed, r)
 				owners[key{step: r.Step, call: r.was}], exchanges[exchange{r.was, r.now}] = r.position, r.position
@@ -197,18 +203,21 @@ type Lost struct {
 	workflow, app string
 	// positions maps the hash of a step's name and recorded input to that step's place in the history, from 1.
 	positions map[uint64]int
+	// random has the parts that the hashes leave out.
+	random map[Step]randomPart
 }
 
 // Lost returns the recorded inputs that the replay no longer passed to their steps, for the last maxLost such steps. If
 // one of these inputs turns up in a future step, the code has reordered the steps. Lost omits an input that an
 // unchanged step of the same name also has, because the workflow evidently uses that input more than once.
 func (c *Comparison) Lost() Lost {
-	if len(c.changed) == 0 {
+	changed := c.withoutRandom()
+	if len(changed) == 0 {
 		return Lost{}
 	}
-	l := Lost{c.history.workflow(), c.history[c.changed[0].at].GetRouter().GetSourceAppID(), make(map[uint64]int)}
+	l := Lost{c.history.workflow(), c.history[changed[0].at].GetRouter().GetSourceAppID(), make(map[uint64]int), c.random}
 	names := make(map[Step]bool)
-	for _, r := range c.changed[max(0, len(c.changed)-maxLost):] {
+	for _, r := range changed[max(0, len(changed)-maxLost):] {
 		if r.onlyLater() || r.now.extends(r.was) || c.copied.explains(r) {
 			continue
 		}
@@ -219,9 +228,12 @@ func (c *Comparison) Lost() Lost {
 			}
 		}
 	}
-	for _, r := range c.same {
-		if names[r.Step] {
-			for _, hash := range hashes(r.Step, r.was) {
+	for _, r := range slices.Concat(c.same, c.changed) {
+		if !names[r.Step] {
+			continue
+		}
+		if was := l.hashes(r.Step, r.was); was == l.hashes(r.Step, r.now) {
+			for _, hash := range was {
 				delete(l.positions, hash)
 			}
 		}
@@ -238,7 +250,7 @@ func (l Lost) Find(response *protos.WorkflowResponse) *Mismatch {
 	}
 	for _, a := range sorted(response) {
 		step := stepOfAction(a)
-		for _, hash := range hashes(step, callOfAction(a, l.app)) {
+		for _, hash := range l.hashes(step, callOfAction(a, l.app)) {
 			if position, ok := l.positions[hash]; ok {
 				return &Mismatch{Cause: InputMoved, Workflow: l.workflow, Position: position, Was: step, Now: step,
 					Detail: "has another input, and a later step now has the recorded one"}
@@ -248,8 +260,8 @@ func (l Lost) Find(response *protos.WorkflowResponse) *Mismatch {
 	return nil
 }
 
-func hashes(step Step, c call) (all [exactViews]uint64) {
-	c = c.canonical()
+func (l Lost) hashes(step Step, c call) (all [exactViews]uint64) {
+	c = c.canonical().without(l.random[step])
 	for n, view := range views[:exactViews] {
 		all[n] = maphash.Comparable(seed, key{n, step, view(c)})
 	}

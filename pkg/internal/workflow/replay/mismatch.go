@@ -131,6 +131,9 @@ func (m Mismatch) String() string {
 	case StepChanged:
 		return fmt.Sprintf("step %d of %s was %s, and is now %s", m.Position, m.Workflow, m.Was, m.Now)
 	case WorkflowMissing:
+		if m.Detail != "" {
+			return fmt.Sprintf("the workflow %s is not registered (%s)", m.Workflow, m.Detail)
+		}
 		return fmt.Sprintf("the workflow %s is not registered", m.Workflow)
 	case VersionMissing:
 		if m.Detail == "" {
@@ -145,6 +148,12 @@ func (m Mismatch) String() string {
 		return fmt.Sprintf("%s %s: %s", m.Workflow, IsNotDeterministic, cmp.Or(m.Detail, "replays of one history differ"))
 	}
 	return fmt.Sprintf("%s fails on its recorded history: %s", m.Workflow, m.Detail)
+}
+
+// IsMissingWorkflow reports whether the cause of a stall, which may be nil, is that no worker has registered a workflow.
+func IsMissingWorkflow(stall *protos.ExecutionStalledEvent, workflow string) bool {
+	difference, isMismatch := workflowhistory.MismatchOf(stall)
+	return isMismatch && strings.HasPrefix(difference, Mismatch{Cause: WorkflowMissing, Workflow: workflow}.String())
 }
 
 // stepOfEvent returns the step whose beginning a history event records, such as the activity of a TaskScheduled event.

@@ -22,8 +22,8 @@ var table = []SDK{
 		Patch:              `if ctx.is_patched("NAME")`,
 		AddVersion:         "@runtime.versioned_workflow",
 
-		missingWorkflow: "A '%s' orchestrator was not registered.",
-		missingActivity: "Activity function named '%s' was not registered!",
+		missingWorkflow: []string{"A '%s' orchestrator was not registered."},
+		missingActivity: []string{"Activity function named '%s' was not registered!"},
 		changedStep:     []*regexp.Regexp{changedName, changedKind},
 	},
 	{
@@ -36,8 +36,8 @@ var table = []SDK{
 		PatchesSince:   "3.19",
 		Versions:       NoVersions,
 
-		missingWorkflow: "Orchestrator '%s' does not exist.",
-		missingActivity: "Activity function '%s' is not registered.",
+		missingWorkflow: []string{"Orchestrator '%s' does not exist."},
+		missingActivity: []string{"Activity function '%s' is not registered."},
 		failedFanOut:    "Task is already completed",
 		changedStep:     []*regexp.Regexp{changedName, changedKind},
 	},
@@ -48,8 +48,8 @@ var table = []SDK{
 		Patch:          `if (ctx.isPatched("NAME"))`,
 		Versions:       NoVersions,
 
-		missingWorkflow: "Orchestrator '%s' is not registered.",
-		missingActivity: "Activity '%s' is not registered.",
+		missingWorkflow: []string{"Orchestrator '%s' is not registered."},
+		missingActivity: []string{"Activity '%s' is not registered."},
 		changedStep: []*regexp.Regexp{
 			changedName, changedKind,
 			regexp.MustCompile(`A previous execution sent event '.*' with ID=(?P<id>\d+)`),
@@ -65,8 +65,8 @@ var table = []SDK{
 		RejectsStalled: true,
 		Patch:          `if (ctx.isPatched("NAME"))`,
 
-		missingWorkflow: "No factory found for orchestrator: %s",
-		missingActivity: "No activity task named '%s' is registered.",
+		missingWorkflow: []string{"No factory found for orchestrator: %s"},
+		missingActivity: []string{"No activity task named '%s' is registered."},
 		failedFanOut:    " tasks failed with an exception. See the exceptions list",
 		changedStep:     []*regexp.Regexp{regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`)},
 	},
@@ -77,8 +77,8 @@ var table = []SDK{
 		Patch:      `if (context.IsPatched("NAME"))`,
 		Versions:   VersionInName,
 
-		missingWorkflow: "Workflow '%s' is not registered in this app.",
-		missingActivity: "Activity '%s' not found",
+		missingWorkflow: []string{"Workflow '%s' is not registered in this app.", "No orchestrator task named '%s' was found."},
+		missingActivity: []string{"Activity '%s' not found", "No activity task named '%s' was found."},
 	},
 	{
 		Language: "go", Title: "Go", library: "grpc-go",
@@ -87,8 +87,8 @@ var table = []SDK{
 		Patch:        `if ctx.IsPatched("NAME")`,
 		AddVersion:   "AddVersionedWorkflow",
 
-		missingWorkflow: "workflow named '%s' is not registered",
-		missingActivity: "no task activity named '%s' was registered",
+		missingWorkflow: []string{"workflow named '%s' is not registered", "orchestrator named '%s' is not registered"},
+		missingActivity: []string{"no task activity named '%s' was registered"},
 		changedStep:     []*regexp.Regexp{regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`)},
 	},
 }

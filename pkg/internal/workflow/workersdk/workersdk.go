@@ -45,8 +45,8 @@ type SDK struct {
 	// library is the gRPC library in the user agent. Not every SDK names itself there.
 	library string
 	// The protocol has no error codes, so failures are recognized by their messages. missingWorkflow and missingActivity
-	// are formats for the name that is not registered. ChangedStepErrors describes changedStep.
-	missingWorkflow, missingActivity string
+	// are formats for the name that is not registered, the newest version's first. ChangedStepErrors describes changedStep.
+	missingWorkflow, missingActivity []string
 	changedStep                      []*regexp.Regexp
 	// failedFanOut is a part of the error that hides those of a fan-out's steps, or "".
 	failedFanOut string
@@ -81,12 +81,16 @@ func Of(userAgent string) SDK {
 
 // IsMissingWorkflow reports whether a message is the error of any SDK for a workflow that is not registered.
 func IsMissingWorkflow(message, workflow string) bool {
-	return slices.ContainsFunc(table, func(sdk SDK) bool { return message == fmt.Sprintf(sdk.missingWorkflow, workflow) })
+	return slices.ContainsFunc(table, func(sdk SDK) bool { return hasFormat(message, sdk.missingWorkflow, workflow) })
 }
 
 // IsMissingActivity reports whether a message is the error of any SDK for an activity that is not registered.
 func IsMissingActivity(message, activity string) bool {
-	return slices.ContainsFunc(table, func(sdk SDK) bool { return message == fmt.Sprintf(sdk.missingActivity, activity) })
+	return slices.ContainsFunc(table, func(sdk SDK) bool { return hasFormat(message, sdk.missingActivity, activity) })
+}
+
+func hasFormat(message string, formats []string, name string) bool {
+	return slices.ContainsFunc(formats, func(format string) bool { return message == fmt.Sprintf(format, name) })
 }
 
 // IsFailedFanOut reports whether a message is the error of any SDK for a failed fan-out that quotes none of its steps.

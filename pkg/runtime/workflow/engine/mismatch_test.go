@@ -152,9 +152,6 @@ func TestAWorkflowsOwnErrorFailsItWhateverItsText(t *testing.T) {
 			require.NoError(t, env.raise("i", "go", `"1"`))
 			assert.Equal(t, "FAILED", env.status("i", time.Minute))
 			assert.Equal(t, sdkError, env.get("i").GetFailureDetails().GetErrorMessage())
-
-			require.NoError(t, env.create("misspelled", "j"))
-			assert.Equal(t, "FAILED", env.status("j", time.Minute), "it has no history yet")
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -28,6 +29,9 @@ const (
 	pollEvery = 250 * time.Millisecond
 	// recheckEvery is how often it does so otherwise. The owner does not notice the commits of a former one.
 	recheckEvery = 30 * time.Second
+	// registrationTimeout is how long a wait tolerates that no worker has the workflow of a new instance. A caller who has
+	// misspelled the name would otherwise wait for ever. It must be below recheckEvery, which renews the wait.
+	registrationTimeout = 20 * time.Second
 	// lookupTimeout limits the wait for placement in the operations that can fall back to the store.
 	lookupTimeout = time.Second
 )
@@ -103,7 +107,8 @@ func (e *Engine) WaitStarted(ctx context.Context, id string) (*protos.WorkflowSt
 }
 
 // WaitEnded is Get, once the instance has ended. Like WaitStarted, it outlasts moves of the instance and times without
-// an owner. It fails with NotFound if the instance is purged, or does not exist within 10 seconds.
+// an owner. It fails with NotFound if the instance is purged, or does not exist within 10 seconds, and with
+// FailedPrecondition after registrationTimeout.
 func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowState, error) {
 	return e.wait(ctx, id, untilEnded)
 }
@@ -202,6 +207,7 @@ func (in *instance) satisfies(condition string) bool {
 func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Message, error) {
 	var state *protos.WorkflowState
 	var wakeTimer *time.Timer
+	var registration registrationWait
 	deadline := creationDeadlineOf(condition)
 	err := e.submit(ctx, id, &request{isWaiter: condition != untilApplied, do: func(in *instance) error {
 		d := in.data
@@ -216,7 +222,7 @@ func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Mes
 		}
 		deadline = time.Time{}
 		if !in.satisfies(condition) {
-			return errParked
+			return registration.parkOrRefuse(in)
 		}
 		state = stateOf(summaryOf(d.rec, d.index.Progress))
 		return nil
@@ -225,6 +231,29 @@ func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Mes
 		return nil, err
 	}
 	return state, nil
+}
+
+// registrationWait follows for how long a waiter has seen that no worker has the workflow. The zero value is ready to use.
+type registrationWait struct{ deadline time.Time }
+
+// parkOrRefuse returns errParked, unless the instance has been unable to begin for registrationTimeout.
+func (w *registrationWait) parkOrRefuse(in *instance) error {
+	d := in.data
+	stall := d.index.Stall.GetExecutionStalled()
+	hasNotBegun := d.index.Started == nil && in.state() == stateStalled
+	if !hasNotBegun || !replay.IsMissingWorkflow(stall, nameOf(d.start)) {
+		return errParked
+	}
+	if w.deadline.IsZero() {
+		w.deadline = time.Now().Add(registrationTimeout)
+		time.AfterFunc(registrationTimeout, func() { in.mailbox.post(nil) })
+	}
+	if time.Now().Before(w.deadline) {
+		return errParked
+	}
+	difference, _ := workflowhistory.MismatchOf(stall)
+	return refuse(codes.FailedPrecondition, "the instance %[1]s is stalled, because %[2]s. It runs once a worker registers that name; "+
+		"to end it instead, run `dapr workflow terminate %[1]s`", in.id, difference)
 }
 
 // hasOwner reports whether some replica of the app hosts its instances.

@@ -147,7 +147,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 			w.What += fmt.Sprintf(", held up since %s: %s", t.Since.UTC().Format(time.RFC3339), t.Error)
 			w.Remedy = cmp.Or(t.Remedy, triesAgain)
 			if t.Remedy == "" && e.GetTimerCreated() == nil {
-				w.Remedy += ", and check that " + app(w.AppID) + " has a worker with " + w.Name
+				w.Remedy += ", and check that " + app(w.AppID) + " has a worker with " + w.Name + "; or end the instance: " + Command("terminate", f.ID)
 			}
 			waits = append(waits, w)
 		} else {
@@ -281,6 +281,11 @@ func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) 
 	description, mismatch := workflowhistory.MismatchOf(stalled)
 	switch stalled.GetReason() {
 	case protos.StalledReason_PATCH_MISMATCH:
+		start := workflowhistory.ProgressOf(f.History).Start(f.Inbox)
+		if replay.IsMissingWorkflow(stalled, start.GetExecutionStarted().GetName()) {
+			w.What, w.Remedy = "a worker that has its workflow", "deploy code that registers this name"
+			break
+		}
 		if mismatch {
 			w.What, w.Remedy = "a worker whose code fits the history", "roll back to the code that ran its last turn"+suffix(" at ", f.lastTurn())
 			if strings.Contains(description, replay.IsNotDeterministic) {

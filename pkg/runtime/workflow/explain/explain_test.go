@@ -65,7 +65,7 @@ func TestWaits(t *testing.T) {
 			want: []string{
 				"error since 00:04: store is down -> the sidecar tries again by itself: remove the cause",
 				"activity since 00:02: the activity ship in the app depot, held up since 1970-01-01T00:03:00Z: no host -> " +
-					"the sidecar tries again by itself: remove the cause, and check that the app depot has a worker with ship",
+					"the sidecar tries again by itself: remove the cause, and check that the app depot has a worker with ship; or end the instance: dapr workflow terminate a",
 				waitsForTask,
 			},
 		},

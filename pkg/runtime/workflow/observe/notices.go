@@ -4,6 +4,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/stacktrace"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
@@ -19,6 +20,9 @@ func (o *Observer) Stalled(started *protos.HistoryEvent, stall *protos.Execution
 	if description, isMismatch := workflowhistory.MismatchOf(stall); isMismatch {
 		n.Cause = description
 		n.Remedy = "restore the code that has started the instance, or terminate it; guard a new step with a patch"
+	}
+	if replay.IsMissingWorkflow(stall, started.GetExecutionStarted().GetName()) {
+		n.Remedy = "register a workflow with that name, or terminate the instance"
 	}
 	if failure := workflowhistory.FailureOf(stall); failure != nil {
 		n = withError(n, failure, failures.StackTraceOf(stall))

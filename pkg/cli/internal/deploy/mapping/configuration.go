@@ -1,7 +1,6 @@
 package mapping
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -26,8 +25,7 @@ func (r *resources) addConfigurationOf(app runfile.App) (name string) {
 		tracing.Otel = resource.NewConfiguration().Spec.Tracing.Otel
 	}
 	// After a rollback, an instance that the newer code has begun must wait for that code, instead of failing.
-	config.Spec.Workflow.OnCodeMismatch = cmp.Or(config.Spec.Workflow.OnCodeMismatch, "stall")
-	if config.Spec.Workflow.OnCodeMismatch != "stall" {
+	if config.Spec.Workflow.FailsOnCodeMismatch() {
 		r.warn("%s has onCodeMismatch: %s, so instances that start during a failed deployment can fail after its rollback", app.Config, config.Spec.Workflow.OnCodeMismatch)
 	}
 

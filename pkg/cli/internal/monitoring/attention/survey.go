@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
@@ -66,6 +67,7 @@ func workflowsOf(ctx context.Context, src source.Source, id string) (found []Ite
 	for _, status := range statuses {
 		if n, newest := Unresolved(ctx, app.Page, workflowapi.Query{Statuses: []string{status}}, counts[status]); n > 0 {
 			text := describeNewest(ctx, app, newest, counts[status]-n)
+			text += after(". It goes on once the cause is removed. To drop the stalled instances of its workflow instead: ", dropStalled(src, id, newest))
 			found = append(found, Item{
 				Tone: "bad", Icon: "workflows", Title: id + " has " + quantity.Count(n, strings.ToLower(status)+" workflow"), Text: text,
 				Place: place("workflows", "app", id, "status", status),
@@ -73,6 +75,15 @@ func workflowsOf(ctx context.Context, src source.Source, id string) (found []Ite
 		}
 	}
 	return found
+}
+
+// dropStalled returns the command that ends the stalled instances of an instance's workflow. It is "" unless that instance,
+// which may be nil, waits for other code.
+func dropStalled(src source.Source, appID string, i *workflowapi.Instance) string {
+	if i == nil || i.Status != "STALLED" || i.StallReason == workflowapi.StallFailure {
+		return ""
+	}
+	return commandline.For(src, commandline.Arguments("workflow terminate", nil, "--app-id", appID, "--filter-name", i.Name, "--filter-status", i.Status)...)
 }
 
 // The index counts instances only by status, so those that were rerun must be read. A survey reads the newest firstExamined,

@@ -7,8 +7,17 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
+
+func TestACommandDropsTheInstancesThatWaitForCode(t *testing.T) {
+	src := source.Source{Namespace: "default"}
+	stalled := &workflowapi.Instance{Name: "ordr", Status: "STALLED", StallReason: "code_mismatch"}
+	assert.Equal(t, "dapr workflow terminate --app-id shop --filter-name ordr --filter-status STALLED", dropStalled(src, "shop", stalled))
+	stalled.StallReason = workflowapi.StallFailure
+	assert.Empty(t, dropStalled(src, "shop", stalled), "a retry continues it")
+}
 
 func TestAnInstanceThatWasRerunNeedsNoAttention(t *testing.T) {
 	all := []workflowapi.Instance{{ID: "grandchild", Status: "FAILED", Parent: "child"}, {ID: "child", Status: "FAILED", Parent: "o30"}}

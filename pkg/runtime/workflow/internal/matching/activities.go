@@ -8,7 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 )
 
-// CheckActivity returns an error if the setting is on and the worker lacks an activity. The caller must then drop the
+// CheckActivity returns an error if Options.Stalls is true and the worker lacks an activity. The caller must then drop the
 // result and try again later: once stored, the failure would outlast a rollback.
 func (m *Matcher) CheckActivity(req *protos.ActivityRequest, res *protos.ActivityResponse) error {
 	failure := res.GetFailureDetails()

@@ -20,6 +20,8 @@ const (
 	// confirmations is how often a worker must repeat a response that cannot be undone. Code with a random branch gets
 	// through each with a chance of at most 1 in 4, and through all with about 1 in a million.
 	confirmations = 10
+	// repeats is how often a worker replays a step whose input has changed, to show which parts of that input are random.
+	repeats = 8
 )
 
 // response is what a worker has responded to a turn.
@@ -32,6 +34,9 @@ type response struct {
 // check returns an *Error if the code that has given a response does not fit the history. last is the last turn of the
 // history, or zero. It returns the inputs that the worker's next turns must not give to other steps.
 func (m *Matcher) check(ctx context.Context, a response, last checkedTurn) (lost replay.Lost, err error) {
+	if mismatch := missingWorkflow(a.req, a.res); mismatch != nil {
+		return lost, &Error{*mismatch}
+	}
 	if lost = last.lost; a.worker != last.worker {
 		if lost, err = m.compare(ctx, a); err != nil {
 			return lost, err
@@ -46,6 +51,18 @@ func (m *Matcher) check(ctx context.Context, a response, last checkedTurn) (lost
 		err = &Error{replay.Mismatch{Cause: replay.NotDeterministic, Workflow: e.Workflow, Detail: e.String()}}
 	}
 	return lost, err
+}
+
+// missingWorkflow returns a mismatch if a response says that the worker has not registered the workflow. A new instance
+// has no history whose replay would show that.
+func missingWorkflow(req *protos.WorkflowRequest, res *protos.WorkflowResponse) *replay.Mismatch {
+	if failureOf(res) == nil {
+		return nil
+	}
+	if mismatch := replay.Diagnose(req.GetPastEvents(), req.GetNewEvents(), res); mismatch != nil && mismatch.Cause == replay.WorkflowMissing {
+		return mismatch
+	}
+	return nil
 }
 
 // checkResponse looks into a response that code with a random branch would give. It costs nothing for any other.
@@ -79,18 +96,34 @@ func (m *Matcher) compare(ctx context.Context, a response) (replay.Lost, error) 
 	}
 	var comparison replay.Comparison
 	for _, c := range all[from:] {
-		res, err := m.replay(ctx, a, c.Past, c.New)
-		if err != nil {
+		if err := m.replayInto(ctx, a, c, comparison.Add); err != nil {
 			return replay.Lost{}, err
 		}
-		if mismatch := comparison.Add(c, res); mismatch != nil {
-			return replay.Lost{}, &Error{*mismatch}
+		if !comparison.WantsRepeats() {
+			continue
+		}
+		for range repeats {
+			if err := m.replayInto(ctx, a, c, comparison.AddRepeat); err != nil {
+				return replay.Lost{}, err
+			}
 		}
 	}
 	if mismatch := comparison.Moved(); mismatch != nil {
 		return replay.Lost{}, &Error{*mismatch}
 	}
 	return comparison.Lost(), nil
+}
+
+// replayInto lets the worker of a response replay a checkpoint, and passes the result to add.
+func (m *Matcher) replayInto(ctx context.Context, a response, c replay.Checkpoint, add func(replay.Checkpoint, *protos.WorkflowResponse) *replay.Mismatch) error {
+	res, err := m.replay(ctx, a, c.Past, c.New)
+	if err != nil {
+		return err
+	}
+	if mismatch := add(c, res); mismatch != nil {
+		return &Error{*mismatch}
+	}
+	return nil
 }
 
 // confirm returns an *Error unless a worker always gets past the recorded events, and always responds to the turn alike.

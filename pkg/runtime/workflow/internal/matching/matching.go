@@ -1,5 +1,5 @@
-// Package matching gives the turn of a workflow instance to a worker whose code fits the instance's history. That is
-// what the setting onCodeMismatch: stall asks for.
+// Package matching gives the turn of a workflow instance to a worker whose code fits the instance's history, unless
+// the Configuration has onCodeMismatch: fail.
 //
 // The response to a turn does not tell enough: some SDKs pass over a changed step, and a workflow can throw any text. So
 // a worker also replays parts of the recorded history, which package replay compares. It does that when it first meets
@@ -23,7 +23,7 @@ import (
 const maxRemembered = 100_000
 
 // Hint ends the message of a failure by a mismatch.
-const Hint = "To stall such an instance until the right code is back, set spec.workflow.onCodeMismatch to stall in the Configuration"
+const Hint = "To stall such an instance until the right code is back, remove spec.workflow.onCodeMismatch: fail from the Configuration"
 
 // Error says that no worker has code that fits the history.
 type Error struct{ replay.Mismatch }

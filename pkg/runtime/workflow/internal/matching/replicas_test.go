@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -22,6 +23,8 @@ type worker struct {
 	activity string
 	id       uint64
 	calls    int
+	// response replaces that of the workflow, unless it is nil.
+	response *protos.WorkflowResponse
 }
 
 func (w *worker) Responsive() []uint64 { return []uint64{w.id} }
@@ -30,6 +33,9 @@ func (w *worker) Changes() uint64 { return w.id }
 
 func (w *worker) RunWorkflowOn(_ context.Context, req *protos.WorkflowRequest, _ uint64, _ bool) (*protos.WorkflowResponse, uint64, error) {
 	w.calls++
+	if w.response != nil {
+		return w.response, w.id, nil
+	}
 	res := &protos.WorkflowResponse{InstanceId: req.GetInstanceId()}
 	if len(req.GetPastEvents()) <= 2 {
 		res.Actions = []*protos.WorkflowAction{{WorkflowActionType: &protos.WorkflowAction_ScheduleTask{ScheduleTask: &protos.ScheduleTaskAction{Name: w.activity}}}}
@@ -96,4 +102,16 @@ func TestOnlyAReplicaMaySendATurn(t *testing.T) {
 		require.ErrorIs(t, err, c.want)
 	}
 	assert.Zero(t, w.calls)
+}
+
+func TestTheFailureOfAnOlderReplicaWithoutTheWorkflowIsIgnored(t *testing.T) {
+	req, missing := new(protos.WorkflowRequest), new(protos.WorkflowResponse)
+	require.NoError(t, prototext.Unmarshal([]byte(`instanceId:"i" newEvents:[{workflowStarted{}}, {executionStarted{name:"w"}}]`), req))
+	require.NoError(t, prototext.Unmarshal([]byte(`instanceId:"i" actions{completeWorkflow{failureDetails{errorMessage:"Orchestrator 'w' does not exist."}}}`), missing))
+	older := func(context.Context, *host.Call) (*app.Response, error) {
+		data, err := proto.Marshal(missing)
+		return &app.Response{Status: http.StatusOK, Data: data}, err
+	}
+	_, err := newMatcher(&worker{id: 1, response: missing}, replicas{"older": older}).RunWorkflow(t.Context(), req)
+	require.EqualError(t, err, "the workflow w is not registered")
 }

@@ -373,7 +373,6 @@ spec:
     - interval: 1s
       maxAttempts: 20
       maxInterval: 5m0s
-    onCodeMismatch: stall
     stateRetentionPolicy:
       completed: 168h0m0s
       terminated: 720h0m0s
