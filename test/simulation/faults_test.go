@@ -60,6 +60,7 @@ var faults = []fault{
 	{name: "a node is lost", inject: loseNode, strandsAlarms: true},
 	{name: "an app crashes, but not its sidecar", inject: crashApp},
 	{name: workersAreAway, inject: stopWorkers, bringsWork: true, weight: 2, strandsAlarms: true},
+	{name: workflowIsReleased, inject: releaseWorkflow, bringsWork: true, weight: 2},
 	{name: "placement is killed", inject: func(o *outage) { o.until(o.world.placement.kill()) }, strandsAlarms: true},
 	{name: "the scheduler is killed", inject: func(o *outage) { o.until(o.world.scheduler.kill()) }},
 	{name: "a process is paused", inject: func(o *outage) { o.until(o.process().pause()) }, holdsMessages: true, recovery: slowRecovery, strandsAlarms: true},

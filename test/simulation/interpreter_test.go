@@ -18,6 +18,9 @@ func (k worker) registry() *sdk.TaskRegistry {
 	err := errors.Join(r.AddWorkflowN("run", k.interpret), r.AddWorkflowN(limitedWorkflow, k.interpret),
 		r.AddWorkflowN(fragileWorkflow, k.interpret), r.AddActivityN(flaky, k.work),
 		r.AddActivityN("work", k.work), r.AddActivityN(metered, k.work), r.AddActivityN(paced, k.work))
+	if k.hasReleasedWorkflow() {
+		err = errors.Join(err, r.AddWorkflowN(releasedWorkflow, k.interpret))
+	}
 	if err != nil {
 		panic(err)
 	}

@@ -91,7 +91,8 @@ func (w *world) checkEventsOf(in *instance, events []lifecycleEvent) {
 		if e.app != in.app || e.Source != a.id || e.Data != (lifecycleData{status, a.id, in.id, workflowOf(in.id), in.parent(), w.keyOf(in.id)}) {
 			w.violate(wrongLifecycleEvent, "%s has %+v", in, e)
 		}
-		if status == "stalled" && workflowOf(in.id) == fragileWorkflow {
+		mayStall := workflowOf(in.id) == fragileWorkflow || workflowOf(in.id) == releasedWorkflow
+		if status == "stalled" && mayStall {
 			continue
 		}
 		if status == "failed" && in.reopened > 0 {

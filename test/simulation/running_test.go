@@ -56,11 +56,10 @@ func (s *settings) drawRunning(d *dice) {
 
 // workflowOf returns the name of an instance's workflow. A child has that of its parent, so it would wait for its parent's slot if it were queued.
 func workflowOf(instanceID string) string {
-	if strings.HasPrefix(instanceID, fragileWorkflow) {
-		return fragileWorkflow
-	}
-	if strings.HasPrefix(instanceID, limitedWorkflow) {
-		return limitedWorkflow
+	for _, name := range []string{fragileWorkflow, limitedWorkflow, releasedWorkflow} {
+		if strings.HasPrefix(instanceID, name) {
+			return name
+		}
 	}
 	return "run"
 }

@@ -53,13 +53,14 @@ const (
 	maxRunning      feature = "maxRunning"
 	orderingKeys    feature = "ordering keys"
 	failedSteps     feature = "failed steps"
+	repeatedStarts  feature = "repeated starts"
 )
 
 var allFeatures = []feature{
 	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes, failedReruns,
 	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
 	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, queues, limitedTopics, raiseOrStart, encryption, dotnetWorker,
-	maxRunning, orderingKeys, failedSteps,
+	maxRunning, orderingKeys, failedSteps, repeatedStarts,
 }
 
 // activityTimeout applies with the feature timeouts.
@@ -135,7 +136,7 @@ func drawSettings(d *dice) settings {
 	if s.has(keys) {
 		s.workflow["keys"] = []any{
 			map[string]string{"name": "run", "key": "input.tenant"}, map[string]string{"name": limitedWorkflow, "key": "input.tenant"},
-			map[string]string{"name": fragileWorkflow, "key": "input.tenant"},
+			map[string]string{"name": fragileWorkflow, "key": "input.tenant"}, map[string]string{"name": releasedWorkflow, "key": "input.tenant"},
 		}
 	}
 	if s.has(failedSteps) {

@@ -104,6 +104,9 @@ func (w *world) drawWorkload(d *dice) {
 		begin((*story).retryFamily, main, d.between(0, busyTime/2), false)
 		begin((*story).retryWithHolds, main, d.between(0, busyTime/2), false)
 	}
+	if has(repeatedStarts) && !has(retention) { // A purge frees the ID.
+		begin((*story).repeatStart, main, d.between(0, busyTime/2), false)
+	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
 	}

@@ -63,6 +63,8 @@ type world struct {
 	usage        map[string]*usage // by namespace
 	runs         []*workerRun
 	delays       map[string]delay
+	// withdrawals has the times in which the new pods of an app lack releasedWorkflow.
+	withdrawals map[*app]periods
 	handlerLog
 }
 
@@ -111,7 +113,7 @@ func newWorld(h *history, d *dice, directory string, s settings) (*world, error)
 		history: h, settings: s, directory: directory, noise: d.split(), net: newNetwork(), broker: newBroker(),
 		ledger: &ledger{history: h, instances: map[string]*instance{}, lost: map[string]bool{}}, healed: make(chan struct{}),
 		trees: map[string]tree{}, attempts: map[string]int{}, usage: map[string]*usage{}, delays: map[string]delay{},
-		handlerLog: newHandlerLog(), capacity: &capacity{workers: make(chan struct{}, storeWorkers)},
+		withdrawals: map[*app]periods{}, handlerLog: newHandlerLog(), capacity: &capacity{workers: make(chan struct{}, storeWorkers)},
 	}
 	w.note("settings", "%s", w.settings)
 	w.store.Watcher, w.ledger.beganWork = w.ledger, w.checkProtection
