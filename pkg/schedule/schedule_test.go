@@ -57,8 +57,8 @@ func TestJobs(t *testing.T) {
 		"03-29T12:00:00 03-30T00:00:00 03-31T00:00:00":                {Schedule: "@daily", DueTime: "0s", TTL: "P2D"},
 		"04-01T09:30:00 04-02T09:30:00":                               {Schedule: "0 30 9 * * MON-FRI", TTL: "2030-04-03T00:00:00Z"},
 		"03-30T08:00:00 03-31T07:00:00 04-01T07:00:00 04-02T07:00:00": {Schedule: "CRON_TZ=Europe/Berlin 0 0 9 * * *"},
-		"03-30T01:30:00 04-01T00:30:00 04-02T00:30:00 04-03T00:30:00": {Schedule: "TZ=Europe/Berlin 0 30 2 * * *"},
-		"10-27T00:30:00 10-27T01:30:00":                               {Schedule: "TZ=Europe/Berlin 0 30 2 * * *", DueTime: "2030-10-27T00:30:00Z", TTL: "12h"},
+		"03-30T01:30:00 03-31T01:00:00 04-01T00:30:00 04-02T00:30:00": {Schedule: "TZ=Europe/Berlin 0 30 2 * * *"},
+		"10-27T00:30:00 10-28T01:30:00":                               {Schedule: "TZ=Europe/Berlin 0 30 2 * * *", DueTime: "2030-10-27T00:30:00Z", TTL: "36h"},
 		"12-29T00:00:00 12-30T10:00:00":                               {Schedule: "TZ=Pacific/Apia 0 0 0 * * SAT", DueTime: "2011-12-29T00:00:00Z", Repeats: new(uint32(2))},
 	} {
 		plan, err := schedule.ForJob(spec, now.In(time.FixedZone("east", 5*3600)))
@@ -67,7 +67,7 @@ func TestJobs(t *testing.T) {
 	}
 }
 
-// Each firing must be the next half hour whose wall clock matches.
+// Each firing must be the first half hour at which the wall clock has reached a matching time.
 func TestCronOnDaysWithoutAMidnight(t *testing.T) {
 	for _, name := range []string{"Africa/Cairo", "America/Santiago", "America/Havana", "Asia/Beirut", "Australia/Lord_Howe", "Europe/Berlin"} {
 		zone, err := time.LoadLocation(name)
@@ -81,8 +81,18 @@ func TestCronOnDaysWithoutAMidnight(t *testing.T) {
 			s, err := schedule.Parse("CRON_TZ=" + name + " " + fields)
 			require.NoError(t, err)
 			previous := time.Date(2040, time.February, 1, 0, 0, 0, 0, time.UTC) // a leap year
+			wallClock := func(t time.Time) time.Time {
+				_, offset := t.In(zone).Zone()
+				return t.Add(time.Duration(offset) * time.Second)
+			}
+			reached := wallClock(previous)
 			for at := previous.Add(30 * time.Minute); at.Year() < 2041 || at.Month() == time.January; at = at.Add(30 * time.Minute) {
-				if matches(at.In(zone)) {
+				fires := false
+				for reached.Before(wallClock(at)) {
+					reached = reached.Add(30 * time.Minute)
+					fires = fires || matches(reached)
+				}
+				if fires {
 					previous, _ = s.Next(previous)
 					require.Equal(t, at, previous, "%s in %s", fields, name)
 				}
