@@ -33,6 +33,23 @@ func NonZero(declared time.Duration, retry int) time.Duration {
 	return min(firstUndeclared<<min(max(retry-1, 0), 10), longestUndeclared)
 }
 
+// Exponential returns the pause before a retry, of which the first has the number 1. The pauses start at initial and grow
+// by half each time, up to limit. Each is randomly up to 50% shorter or longer.
+func Exponential(initial, limit time.Duration, retry int) time.Duration {
+	const growth, jitter = 1.5, 0.5
+	d := float64(initial)
+	for i := 1; i < retry && d < float64(limit); i++ {
+		d *= growth
+	}
+	d = min(d, float64(limit))
+	return time.Duration(d * (1 - jitter + 2*jitter*rand.Float64()))
+}
+
+// Persistent returns the pause before a retry of work that must succeed at some time, such as an event or a job.
+func Persistent(retry int) time.Duration {
+	return Exponential(250*time.Millisecond, 10*time.Second, retry)
+}
+
 // Doubling is a series of pauses, each twice as long as the one before. It is not safe for concurrent use.
 type Doubling struct {
 	// First is the first pause, and Longest limits all of them. Both must be positive.

@@ -5,7 +5,6 @@ package resiliency
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -27,7 +26,7 @@ type Policy struct {
 }
 
 // Persistent is the policy for calls that must succeed at some time.
-var Persistent = Policy{MaxRetries: -1, Wait: Exponential(250*time.Millisecond, 10*time.Second)}
+var Persistent = Policy{MaxRetries: -1, Wait: backoff.Persistent}
 
 // Wait returns how long to wait before a retry. The first retry has the number 1.
 type Wait func(retry int) time.Duration
@@ -35,23 +34,11 @@ type Wait func(retry int) time.Duration
 // Constant returns a Wait that is always d.
 func Constant(d time.Duration) Wait { return func(int) time.Duration { return d } }
 
-const (
-	growth = 1.5
-	jitter = 0.5
-)
-
 // Exponential returns a Wait that starts at initial and grows by half each time, up
 // to limit. Each wait is randomly up to 50% shorter or longer, so that clients that
 // failed together do not all retry together.
 func Exponential(initial, limit time.Duration) Wait {
-	return func(retry int) time.Duration {
-		d := float64(initial)
-		for i := 1; i < retry && d < float64(limit); i++ {
-			d *= growth
-		}
-		d = min(d, float64(limit))
-		return time.Duration(d * (1 - jitter + 2*jitter*rand.Float64()))
-	}
+	return func(retry int) time.Duration { return backoff.Exponential(initial, limit, retry) }
 }
 
 // Do calls f until it succeeds, no policy allows a retry or ctx ends. It returns the last error
