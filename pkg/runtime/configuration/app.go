@@ -11,8 +11,10 @@ import (
 
 	contrib "github.com/dapr/components-contrib/configuration"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -25,6 +27,8 @@ type callers struct {
 	sync.WaitGroup
 	life context.Context //nolint:containedctx // it ends when running calls must end
 	end  context.CancelFunc
+
+	failureLog diagnostics.RetryLog
 }
 
 func (c *callers) init() { c.life, c.end = context.WithCancel(context.Background()) }
@@ -54,8 +58,7 @@ func (b *Block) SubscribeApp(ctx context.Context, r Request) (id string, err err
 				started <- id
 				return nil
 			}
-			b.tellApp(ctx, r.Store, id, items)
-			return nil
+			return b.tellApp(ctx, r.Store, id, items)
 		})
 		failed <- err
 		if err != nil && b.subscriptions.ending.Err() == nil {
@@ -74,9 +77,9 @@ func (b *Block) SubscribeApp(ctx context.Context, r Request) (id string, err err
 }
 
 // tellApp calls the app once for each item. If it cannot reach the app, it tries again until the
-// subscription ends. A change that the app refuses is lost, unless a declared policy repeats the
-// call.
-func (b *Block) tellApp(subscribed context.Context, store, id string, items Items) {
+// subscription ends. It returns errSendAgain if the app has failed a change, unless a declared
+// retry policy has decided about that.
+func (b *Block) tellApp(subscribed context.Context, store, id string, items Items) (result error) {
 	target := &outbound.Target{Timeout: appTimeout, Declared: func() *resiliency.Policies {
 		return b.o.Rules.For(resiliency.FromComponent("configuration", store))
 	}}
@@ -91,9 +94,28 @@ func (b *Block) tellApp(subscribed context.Context, store, id string, items Item
 				return outbound.Do(b.callers.life, target, 0, func(ctx context.Context) error { return b.call(ctx, path, body) })
 			})
 		}
-		if err != nil && subscribed.Err() == nil {
-			b.log.Warn("the app did not accept the change of a configuration item", "component", store, "key", key, "error", err)
+		if subscribed.Err() != nil {
+			return nil
 		}
+		b.record(store, key, err)
+		if err == nil {
+			continue
+		}
+		if declared := target.Declared(); declared != nil && declared.Retry != nil {
+			b.log.Warn("the app did not accept the change of a configuration item", "component", store, "key", key, "error", err)
+			continue
+		}
+		b.log.Log(subscribed, b.callers.failureLog.Level(), "the app did not accept the change of a configuration item; trying again",
+			"component", store, "key", key, "error", err)
+		result = errSendAgain
+	}
+	return result
+}
+
+// record notes the result of a call, so that an item which the app keeps failing becomes a symptom.
+func (b *Block) record(store, key string, err error) {
+	if b.o.Rules != nil {
+		b.o.Rules.Symptoms.Record(symptom.Subject{Kind: symptom.Events, Name: store}, key, err)
 	}
 }
 

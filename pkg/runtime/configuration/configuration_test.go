@@ -328,7 +328,6 @@ func TestHTTPSubscription(t *testing.T) {
 			panic(http.ErrAbortHandler) // closes the connection, so the change comes again
 		}
 		calls <- r.Method + " " + r.URL.EscapedPath() + " " + string(body)
-		w.WriteHeader(http.StatusInternalServerError) // does not end the subscription
 	}))
 	t.Cleanup(callback.Close)
 	u, err := url.Parse(callback.URL)
@@ -365,6 +364,46 @@ func TestHTTPSubscription(t *testing.T) {
 	require.Equal(t, http.StatusInternalServerError, code)
 	require.JSONEq(t, `{"message":"subscription with id `+ids[1]+` does not exist"}`, body)
 	require.Eventually(t, func() bool { return server.watching() == 0 }, time.Minute, time.Millisecond)
+}
+
+func TestAppGetsTheNewestValueAfterAFailure(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	down.Store(true)
+	var failures atomic.Int32
+	accepted := make(chan string, 10)
+	callback := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var event contrib.UpdateEvent
+		_ = json.NewDecoder(r.Body).Decode(&event)
+		for key, item := range event.Items {
+			if key == "hopeless" || key == "limit" && down.Load() {
+				failures.Add(1)
+				w.WriteHeader(http.StatusInternalServerError)
+				return
+			}
+			accepted <- key + "=" + item.Value
+		}
+	}))
+	t.Cleanup(callback.Close)
+	channel, err := app.New(app.Options{Port: callback.Listener.Addr().(*net.TCPAddr).Port})
+	require.NoError(t, err)
+	server, spec := newServer(t)
+	b, _ := open(t, configuration.Options{App: channel}, spec)
+	_, err = b.SubscribeApp(t.Context(), configuration.Request{Store: "settings", Keys: []string{"hopeless", "limit", "colour"}})
+	require.NoError(t, err)
+	received := func() string {
+		require.Eventually(t, func() bool { return len(accepted) > 0 }, time.Minute, time.Millisecond)
+		return <-accepted
+	}
+
+	server.set("hopeless", "1")
+	server.set("limit", "1")
+	require.Eventually(t, func() bool { return failures.Load() >= 2 }, time.Minute, time.Millisecond)
+	server.set("limit", "2")
+	server.set("colour", "red")
+	require.Equal(t, "colour=red", received(), "other keys pass")
+	down.Store(false)
+	require.Equal(t, "limit=2", received())
 }
 
 // The messages are those of Dapr.

@@ -135,7 +135,8 @@ func (b *Block) EndStreams() { b.subscriptions.end() }
 // Subscribe calls send once without items when the subscription has started, and then with each
 // item that has changed. If send is slow, it gets only the newest version of an item. The
 // subscription outlives a replaced store and lost connections. Then send gets all items again,
-// because some may have changed. The context of send ends with the subscription. Subscribe
+// because some may have changed. If send returns errSendAgain, it gets the newest version of the
+// item again after a backoff. The context of send ends with the subscription. Subscribe
 // returns nil after Unsubscribe. Other errors come from send or the context, or are an
 // *apierror.Error.
 func (b *Block) Subscribe(ctx context.Context, r Request, send func(ctx context.Context, id string, items Items) error) error {
@@ -157,14 +158,17 @@ func (b *Block) Subscribe(ctx context.Context, r Request, send func(ctx context.
 		err = send(s.life, s.id, nil)
 	case <-s.life.Done():
 	}
+	var failed failedItems
 	for err == nil && s.life.Err() == nil {
 		select {
 		case <-s.wake:
 			for key, item := range s.take() {
 				if err == nil && s.life.Err() == nil {
-					err = send(s.life, s.id, Items{key: item})
+					err = failed.note(key, item, send(s.life, s.id, Items{key: item}))
 				}
 			}
+		case <-failed.due():
+			s.putBack(failed.take())
 		case <-s.life.Done():
 		}
 	}
