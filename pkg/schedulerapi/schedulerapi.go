@@ -6,8 +6,10 @@ import (
 	"math"
 	"time"
 
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
@@ -27,11 +29,18 @@ const (
 	MaxUnanswered = 1000
 )
 
-// A job without a failure policy is retried like this.
+// Dapr's scheduler, and ours after a rollback, retry a job without a failure policy with these numbers, so the stored job
+// has them. This release ignores them, and retries a firing until it succeeds, expires, or the next one is due.
 const (
-	DefaultRetries       = 3
-	DefaultRetryInterval = time.Second
+	DaprsRetries       = 3
+	DaprsRetryInterval = time.Second
 )
+
+// DaprsDefaultPolicy returns the failure policy that Dapr stores and reports for a job without one.
+func DaprsDefaultPolicy() *commonv1.JobFailurePolicy {
+	constant := &commonv1.JobFailurePolicyConstant{Interval: durationpb.New(DaprsRetryInterval), MaxRetries: new(uint32(DaprsRetries))}
+	return &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Constant{Constant: constant}}
+}
 
 // StreamWindow and ConnWindow are the fixed sizes of gRPC's flow control, in bytes. Without them, each side of a
 // connection measures it with a ping after nearly every call.

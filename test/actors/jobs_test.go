@@ -201,10 +201,10 @@ func TestJobsRefuseWrongInputInBothAPIs(t *testing.T) {
 
 func TestJobsReachAnHTTPApp(t *testing.T) {
 	t.Parallel()
-	var attempts atomic.Int32
+	var attempts, picks atomic.Int32
 	app, calls := jobApp(func(r *http.Request) int {
 		switch name := r.PathValue("name"); {
-		case name == "unknown":
+		case name == "picky" && picks.Add(1) > 1:
 			return http.StatusNotFound
 		case name == "flaky" && attempts.Add(1) < 3:
 			return http.StatusInternalServerError
@@ -228,14 +228,38 @@ func TestJobsReachAnHTTPApp(t *testing.T) {
 		require.Equal(t, want, rig.Next(t, calls).body)
 	}
 
-	for _, name := range []string{"unknown", "flaky"} {
-		scheduleJob(s, name, `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"0s"}}}`)
-	}
+	scheduleJob(s, "flaky", `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"0s"}}}`)
+	scheduleJob(s, "picky", `{"schedule":"@every 10ms","repeats":2}`)
 	waitNoJobs(s)
-	require.Len(t, calls, 4, "404 is not retried")
-	s.WaitLog("it responds to POST /job/unknown with 404")
-	s.WaitMetric(`dapr_component_job_success_count{app_id="shop",namespace="",operation="job_trigger_op"} 6`)
+	require.Len(t, calls, 5, "the 404 of a job that the app has handled is not retried")
+	s.WaitLog("is dropped, because the app responds to POST /job/picky with 404")
+	s.WaitMetric(`dapr_component_job_success_count{app_id="shop",namespace="",operation="job_trigger_op"} 7`)
 	s.WaitMetric(`dapr_component_job_failure_count{app_id="shop",namespace="",operation="job_trigger_op"} 3`)
+}
+
+func TestJobsOfANewVersionPassTheOldReplica(t *testing.T) {
+	t.Parallel()
+	m := rig.NewMachine(t)
+	oldApp, _ := jobApp(func(r *http.Request) int { // One route serves all jobs, as in most SDKs.
+		if r.PathValue("name") == "sale" {
+			return http.StatusOK
+		}
+		return http.StatusNotFound
+	})
+	old := m.Start("shop", rig.Given{AppPort: rig.ServeApp(t, oldApp)})
+	scheduleJob(old, "sale", `{"dueTime":"0s"}`)
+	waitNoJobs(old)
+	scheduleJob(old, "refund-1", `{"dueTime":"0s"}`)
+	scheduleJob(old, "refund-2", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	old.WaitLog("waits for a version of the app that handles it")
+	old.Await("the jobs are a symptom", func() bool {
+		return strings.Contains(old.Call(http.MethodGet, "/v1.0-alpha1/symptoms", "").Body, "waits, because the app has no handler")
+	})
+
+	newApp, calls := jobApp(nil)
+	m.Start("shop", rig.Given{AppPort: rig.ServeApp(t, newApp)})
+	require.ElementsMatch(t, []string{"refund-1", "refund-2"}, []string{rig.Next(t, calls).name, rig.Next(t, calls).name})
+	waitNoJobs(old)
 }
 
 // jobAlphaApp is a gRPC app of an SDK that knows only the callback's older name.

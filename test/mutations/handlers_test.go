@@ -13,19 +13,19 @@ var jobBugs = []bug{
 	},
 	{
 		name: "a job that fails counts as done", file: "runtime/jobs/receive.go",
-		old: "case errors.Is(err, errNoHandler):", new: "case BUG || errors.Is(err, errNoHandler):",
+		old: "case errors.Is(err, errNotFound) && known:", new: "case BUG || errors.Is(err, errNotFound) && known:",
 	},
 	{
 		name: "a job fires once too often", file: "controlplane/scheduler/engine.go",
 		old: "next, more = plan.NextAfter(", new: "if BUG && plan.Repeats > 0 && d.workflow == \"\" {\nplan.Repeats++\n}\nnext, more = plan.NextAfter(",
 	},
 	{
-		name: "a failed firing is retried at once", file: "controlplane/scheduler/engine.go",
-		old: "p.attempts++", new: "p.attempts++\nif BUG && !job.ofWorkflow() && job.attempts < 3 {\nd.retryInterval = 0\n}",
+		name: "a failed firing is retried at once", file: "controlplane/scheduler/retry.go",
+		old: "job.attempts++", new: "job.attempts++\nif BUG && !job.ofWorkflow() && job.attempts < 3 {\nd.retryInterval = 0\n}",
 	},
 	{
-		name: "a failure policy has one retry too many", file: "controlplane/scheduler/engine.go",
-		old: "int64(job.attempts) < d.retries)", new: "int64(job.attempts) < d.retries || BUG && int64(job.attempts) == d.retries && !job.ofWorkflow())",
+		name: "a failure policy has one retry too many", file: "controlplane/scheduler/retry.go",
+		old: "int64(job.attempts) <= d.retries", new: "int64(job.attempts) <= d.retries || BUG && int64(job.attempts) == d.retries+1 && !job.ofWorkflow()",
 	},
 	{
 		name: "a job expires a period late", file: "controlplane/scheduler/job.go",
@@ -51,7 +51,7 @@ var jobBugs = []bug{
 	{
 		name: "the firings of a lost sidecar count as done", file: "controlplane/scheduler/route.go",
 		old: "for _, f := range s.unanswered {",
-		new: "for _, f := range s.unanswered {\nif BUG && !f.job.gone && !f.job.ofWorkflow() {\nf.release()\ne.advance(f.job, true, f.sent, e.clock.Now())\ncontinue\n}",
+		new: "for _, f := range s.unanswered {\nif BUG && !f.job.gone && !f.job.ofWorkflow() {\nf.release()\ne.advance(f.job, schedulerv1.WatchJobsRequestResultStatus_SUCCESS, f.sent, e.clock.Now())\ncontinue\n}",
 	},
 	{
 		name: "a firing that has not reached the app counts as failed", file: "runtime/schedulerclient/receive.go",

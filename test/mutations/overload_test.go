@@ -35,7 +35,7 @@ var overloadBugs = []bug{
 	},
 	{
 		name: "overload: a job uses up a retry", file: "runtime/jobs/receive.go", flags: onlyBursts,
-		old: "err != nil && overload.Overloaded()", new: "err != nil && overload.Overloaded() && !BUG",
+		old: "case overload.Overloaded()", new: "case overload.Overloaded() && !BUG",
 	},
 	{
 		name: "overload: a reminder uses up a retry", file: "runtime/actor/host/pace.go", flags: onlyBursts,

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -38,7 +39,23 @@ var failurePolicies = []failurePolicy{
 	{untilSuccess, endless, retryInterval},
 	{map[string]any{"constant": map[string]any{"interval": retryInterval.String(), "maxRetries": 1}}, 1, retryInterval},
 	noRetries,
-	{nil, 3, time.Second},
+	defaultPolicy,
+	defaultPolicy,
+}
+
+// defaultPolicy retries with a backoff, until the next firing is due.
+var defaultPolicy = failurePolicy{retries: endless}
+
+// retryAfter returns the earliest and the latest time of the retry after a failed attempt, of which the first has the
+// number 1.
+func (p failurePolicy) retryAfter(ended time.Time, failure int) span {
+	shortest, longest := p.interval, p.interval
+	if p.declared == nil {
+		const amongOthers = time.Second // Other failing jobs may lengthen a short pause.
+		pause := time.Duration(min(float64(250*time.Millisecond)*math.Pow(1.5, float64(failure-1)), float64(10*time.Second)))
+		shortest, longest = pause/2, max(pause*3/2, amongOthers)
+	}
+	return span{ended.Add(shortest).Truncate(time.Microsecond), ended.Add(longest).Truncate(time.Microsecond)}
 }
 
 func (s *story) drawDelay() time.Duration { return time.Duration(s.number(1, 25)) * time.Second }
@@ -66,6 +83,8 @@ func (s *story) drawPlan(id string) plan {
 	}
 	if givesUp := p.retries != endless || p.ttl > 0; givesUp && s.chance(50) {
 		p.task.Failures = pick(s.dice, 5, endless)
+	} else if p.declared == nil && s.chance(50) {
+		p.task.Failures = 7
 	}
 	return p
 }
@@ -252,10 +271,15 @@ func (r *series) unmet() string {
 		return ""
 	}
 	isComplete := r.compareWithModel(attempts)
-	mustSucceed := r.retries == endless && r.ttl == 0
+	lastMustSucceed := r.retries == endless && r.ttl == 0
+	mustSucceed := lastMustSucceed && r.declared != nil
+	lastPlanned := r.due().from.Add(time.Duration(r.firings-1) * period)
+	lastHasSucceeded := slices.ContainsFunc(attempts, func(a attempt) bool { return a.succeeded && !a.began.Before(lastPlanned) })
 	switch {
 	case r.withdrawn.mayHaveActed() || !r.kept(r.created, theScheduler):
 		return ""
+	case lastMustSucceed && !lastHasSucceeded:
+		return fmt.Sprintf("%s has had %d attempts, and its last firing has not succeeded", id, len(attempts))
 	case w.isFaultless(time.Now()):
 		return unless(isComplete, "%s has had only %d attempts", id, len(attempts))
 	case mustSucceed:
@@ -306,7 +330,7 @@ func (r *series) compareWithModel(attempts []attempt) (isComplete bool) {
 			w.violate(handledLate, "%s has had no attempt between %s and %s", id, w.clock(next.from), w.clock(limit))
 		}
 	}
-	for _, a := range attempts {
+	for i, a := range attempts {
 		if !w.isFaultless(a.began) {
 			break
 		}
@@ -321,16 +345,24 @@ func (r *series) compareWithModel(attempts []attempt) (isComplete bool) {
 		if a.ended.IsZero() {
 			return false
 		}
-		retry := a.ended.Add(r.interval).Truncate(time.Microsecond)
-		if !a.succeeded && r.ttl > 0 && expiry.overlaps(span{retry, retry}) {
+		retry := r.retryAfter(a.ended, failures+1)
+		planned := r.created.dueAfter(r.delay + time.Duration(firings+1)*period)
+		retries := !a.succeeded && failures < r.retries
+		if retries && r.ttl > 0 && expiry.overlaps(retry) {
 			return true // nobody knows whether the retry comes before the expiry
 		}
-		if !a.succeeded && failures < r.retries && (r.ttl == 0 || retry.Before(expiry.from)) {
-			failures, next = failures+1, span{retry, retry}
+		if yields := r.declared == nil && firings+1 < r.firings; retries && yields {
+			wasRetried := i+1 < len(attempts) && attempts[i+1].began.Before(planned.from)
+			if planned.overlaps(retry) && !wasRetried {
+				return true // nobody knows whether the next attempt is a retry or the next firing
+			}
+			retries = retry.from.Before(planned.from)
+		}
+		if retries && (r.ttl == 0 || retry.to.Before(expiry.from)) {
+			failures, next = failures+1, retry
 			continue
 		}
 		firings, failures = firings+1, 0
-		planned := r.created.dueAfter(r.delay + time.Duration(firings)*period)
 		next = span{latest(planned.from, a.ended), latest(planned.to, a.ended)}
 	}
 	if firings < r.firings {

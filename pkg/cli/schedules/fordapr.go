@@ -1,6 +1,7 @@
 package schedules
 
 import (
+	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
@@ -95,7 +96,7 @@ func (f daprsFile) add(r schedulerapi.Record) error {
 	}
 	job.message(jobMetadata, metadata)
 	job.message(jobPayload, r.Job.GetData())
-	job.message(jobFailurePolicy, r.Job.GetFailurePolicy())
+	job.message(jobFailurePolicy, cmp.Or(r.Job.GetFailurePolicy(), schedulerapi.DaprsDefaultPolicy()))
 
 	partition := rand.Uint64() // it ties the counter to this job
 	var stored, counter encoder

@@ -54,6 +54,10 @@ func TestExportForDaprKeepsWhatDaprHasWritten(t *testing.T) {
 	require.Len(t, again.Records, n)
 	for i, got := range again.Records {
 		want := theirs.Records[i]
+		if want.Job.GetFailurePolicy() == nil {
+			require.EqualValues(t, 3, got.Job.GetFailurePolicy().GetConstant().GetMaxRetries(), "Dapr gets its own default")
+			got.Job.FailurePolicy = nil
+		}
 		require.True(t, proto.Equal(want.Job, got.Job), "%v", got.Job)
 		got.Job = want.Job
 		require.Equal(t, want, got)

@@ -60,6 +60,7 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 			size += job.size()
 		} else {
 			r.Job.Data = nil
+			r.Attempts += uint32(job.unhandled) // An export leaves them out, because its import would use up retries.
 		}
 		page.Records, last = append(page.Records, r), job.key
 	}

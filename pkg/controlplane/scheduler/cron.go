@@ -32,6 +32,9 @@ func (r *route) memberFor(job *entry) int {
 			return i
 		}
 	}
+	if isOwnJob := r.actorType == ""; isOwnJob && job.failures() > 0 { // A reminder goes to its actor's host from any member.
+		return r.memberForRetry(job)
+	}
 	return r.leastBusy("")
 }
 

@@ -60,7 +60,7 @@ func TestFiresWhenTheClockJumps(t *testing.T) {
 func TestFailurePolicies(t *testing.T) {
 	drop := &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Drop{Drop: &commonv1.JobFailurePolicyDrop{}}}
 	for want, policy := range map[string]*commonv1.JobFailurePolicy{
-		"111100": nil, "100000": drop, "111000": constant(0, new(uint32(2))), "101010": constant(2*time.Second, nil),
+		"111100": constant(time.Second, new(uint32(3))), "100000": drop, "111000": constant(0, new(uint32(2))), "101010": constant(2*time.Second, nil),
 	} {
 		w := start(t, newStore(), scheduler.Options{})
 		s := w.connect(shop())
@@ -76,9 +76,9 @@ func TestFailurePolicies(t *testing.T) {
 
 func TestOverdueJobPausesBetweenRetries(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
-	w.schedule(job("a"), in("0s"))
+	w.schedule(job("a"), &pb.Job{DueTime: new("0s"), FailurePolicy: constant(time.Second, new(uint32(3)))})
 	w.clock.Step(time.Hour)
-	for range schedulerapi.DefaultRetries {
+	for range 3 {
 		require.Len(t, w.connect(shop()).respondToAll(false), 1)
 		require.NoError(t, w.stop())
 		w.run()

@@ -11,10 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/third_party/forked/golang/btree"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -333,29 +334,35 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 }
 
 // advance updates a job's progress after the result of a firing that was sent at the given time.
-func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
-	d, p := job.definition(), job.progress
-	p.attempts++
-	pause := backoff.NonZero(time.Duration(d.retryInterval)*time.Microsecond, int(p.attempts))
-	due := instant(now.UnixMicro() + pause.Microseconds())
-	retry := !succeeded && (d.retries == forever || int64(job.attempts) < d.retries) && !d.expired(due)
-	if !retry {
-		next, more, err := e.nextFiring(job, d, sent)
-		if err != nil {
-			e.log.Error("A job is paused until the scheduler starts again", "job", job.key, "error", err)
-			return
-		}
-		if !succeeded {
-			e.log.Debug("A firing has failed and has no retry left", "job", job.key, "attempts", p.attempts)
-		}
-		if !more {
-			e.finish(job)
-			return
-		}
-		p = progress{planned: instantOf(next), last: job.planned, count: job.count + 1}
-		due = d.due(p.planned)
+func (e *engine) advance(job *entry, result schedulerv1.WatchJobsRequestResultStatus, sent, now time.Time) {
+	d := job.definition()
+	next, more, err := e.nextFiring(job, d, sent)
+	if err != nil {
+		e.log.Error("A job is paused until the scheduler starts again", "job", job.key, "error", err)
+		return
 	}
-	job.progress, job.due = p, due
+	if result != schedulerv1.WatchJobsRequestResultStatus_SUCCESS {
+		f := failure{job: job, definition: d, noHandler: result == schedulerext.NoHandler, route: e.routeOf(job)}
+		if more {
+			f.nextFiring = instantOf(next)
+		}
+		if due, ok := f.planRetry(now); ok {
+			job.due = due
+			if !f.noHandler {
+				e.markUnstored(job.key)
+			}
+			e.enqueue(job, now)
+			return
+		}
+		e.log.Debug("A firing has failed and has no retry left", "job", job.key, "attempts", job.failures())
+	}
+	if !more {
+		e.finish(job)
+		return
+	}
+	job.progress = progress{planned: instantOf(next), last: job.planned, count: job.count + 1}
+	job.unhandled = 0
+	job.due = d.due(job.planned)
 	e.markUnstored(job.key)
 	e.enqueue(job, now)
 }

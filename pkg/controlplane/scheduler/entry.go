@@ -19,8 +19,13 @@ type entry struct {
 	due   instant
 	in    *queue
 	index int32
-	gone  bool // finished, deleted or replaced
+	// unhandled counts the attempts of the next firing that have found no handler. They use up no retry, and are not stored.
+	unhandled uint16
+	gone      bool // finished, deleted or replaced
 }
+
+// failures returns how many attempts the next firing has had. It must not change while the entry is in a queue.
+func (e *entry) failures() int { return int(e.attempts) + int(e.unhandled) }
 
 func newEntry(key, encoded []byte, p progress) (*entry, bool) {
 	both := string(key) + string(encoded) // one allocation
@@ -77,6 +82,8 @@ func isOfWorkflows(actorType string) bool {
 type queue struct {
 	entries []*entry
 	route   *route
+	// failing counts the entries whose next firing has failed before.
+	failing int
 }
 
 func (q *queue) first() *entry {
@@ -101,6 +108,9 @@ func (q *queue) Push(x any) {
 	e := x.(*entry)
 	e.in, e.index = q, int32(len(q.entries))
 	q.entries = append(q.entries, e)
+	if e.failures() > 0 {
+		q.failing++
+	}
 }
 
 func (q *queue) Pop() any {
@@ -108,5 +118,8 @@ func (q *queue) Pop() any {
 	e := q.entries[last]
 	q.entries[last], q.entries = nil, q.entries[:last]
 	e.in = nil
+	if e.failures() > 0 {
+		q.failing--
+	}
 	return e
 }

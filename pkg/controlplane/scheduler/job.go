@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedule"
@@ -87,7 +85,7 @@ func definitionOf(r schedulerapi.Record) (definition, error) {
 	}
 	d := definition{
 		appID: r.Key.AppID, concurrencyKey: r.ConcurrencyKey, schedule: job.GetSchedule(), collapse: schedulerapi.Collapses(job),
-		retries: schedulerapi.DefaultRetries, retryInterval: schedulerapi.DefaultRetryInterval.Microseconds(),
+		retries: schedulerapi.DaprsRetries, retryInterval: schedulerapi.DaprsRetryInterval.Microseconds(),
 	}
 	switch workflow, err := schedulerext.WorkflowOf(job); {
 	case err != nil:
@@ -136,9 +134,7 @@ func (e *entry) record() (schedulerapi.Record, error) {
 	}
 	schedulerext.SetWorkflow(job, d.workflow)
 	if job.GetFailurePolicy().GetPolicy() == nil {
-		job.FailurePolicy = &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Constant{Constant: &commonv1.JobFailurePolicyConstant{
-			Interval: durationpb.New(schedulerapi.DefaultRetryInterval), MaxRetries: new(uint32(schedulerapi.DefaultRetries)),
-		}}}
+		job.FailurePolicy = nil // SDKs send an empty policy for none.
 	}
 	r := schedulerapi.Record{
 		Key: key, Job: job, ConcurrencyKey: d.concurrencyKey, Begin: d.begin.time(), Expiration: d.expiry.time(),

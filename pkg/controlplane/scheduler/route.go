@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -338,7 +340,7 @@ func (e *engine) takeBack(s *stream, id uint64) {
 }
 
 // acknowledge records the result of a firing. It ignores an id that the stream does not hold.
-func (e *engine) acknowledge(s *stream, id uint64, succeeded bool) {
+func (e *engine) acknowledge(s *stream, id uint64, result schedulerv1.WatchJobsRequestResultStatus) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	f := s.unanswered[id]
@@ -346,9 +348,9 @@ func (e *engine) acknowledge(s *stream, id uint64, succeeded bool) {
 		return
 	}
 	r, now := f.release(), e.clock.Now()
-	r.counters.recordResult(succeeded, now.Sub(f.sent))
+	r.counters.recordResult(result == schedulerv1.WatchJobsRequestResultStatus_SUCCESS, now.Sub(f.sent))
 	if !f.job.gone {
-		e.advance(f.job, succeeded, f.sent, now)
+		e.advance(f.job, result, f.sent, now)
 	}
 	e.dispatch(r)
 }

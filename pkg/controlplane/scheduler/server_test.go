@@ -37,7 +37,6 @@ func TestGetReturnsWhatWasScheduled(t *testing.T) {
 
 	got, err := client.GetJob(t.Context(), &pb.GetJobRequest{Name: "a", Metadata: job("").Metadata()})
 	require.NoError(t, err)
-	want.FailurePolicy = constant(time.Second, new(uint32(3)))
 	assert.True(t, proto.Equal(want, got.GetJob()))
 	_, err = client.GetJob(t.Context(), &pb.GetJobRequest{Name: "b", Metadata: job("").Metadata()})
 	assertStatus(t, err, codes.NotFound, "job not found: b")

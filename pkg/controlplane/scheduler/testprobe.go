@@ -55,7 +55,8 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 	}
 	for job, to := range postponed {
 		r := e.future.remove(job)
-		job.planned, job.due, job.attempts = instantOf(to), instantOf(to), 0
+		job.planned, job.due = instantOf(to), instantOf(to)
+		job.attempts, job.unhandled = 0, 0
 		e.future.add(r, job)
 		e.markUnstored(job.key)
 	}

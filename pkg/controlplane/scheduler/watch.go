@@ -91,7 +91,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 		if result.GetStatus() == schedulerapi.GivenBack {
 			e.takeBack(stream, result.GetId())
 		} else {
-			e.acknowledge(stream, result.GetId(), result.GetStatus() == schedulerv1.WatchJobsRequestResultStatus_SUCCESS)
+			e.acknowledge(stream, result.GetId(), result.GetStatus())
 		}
 	}
 }

@@ -108,6 +108,9 @@ type Block struct {
 	host      *host.Host
 	store     *fenced.Store
 	timers    *timers
+
+	reminderLog diagnostics.RetryLog
+
 	// turns counts the turns that the app is running.
 	turns atomic.Int64
 	// cancelsMethods is set if the server that has declared the types tells a method when its request is closed.

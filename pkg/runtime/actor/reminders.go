@@ -185,7 +185,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 	schedulerext.SetStamp(reminder, schedulerext.StampOf(firing))
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: reminder})
 	if isAny(err, host.ErrFull, admission.ErrBusy, admission.ErrOverloaded) {
-		b.log.Warn("a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
+		b.log.Log(ctx, b.reminderLog.Level(), "a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
 		backoff.Sleep(ctx, fullDelay)
 	}
 	for _, away := range []error{
@@ -198,7 +198,8 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		b.log.Warn("a firing of a reminder has failed; its failure policy applies", "actor", actor.String(), "name", name, "error", err)
+		b.log.Log(ctx, b.reminderLog.Level(), "a firing of a reminder has failed; its failure policy applies",
+			"actor", actor.String(), "name", name, "error", err)
 	}
 	return err
 }

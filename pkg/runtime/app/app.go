@@ -164,7 +164,8 @@ type Channel struct {
 	endWork  func()        // Options.Work.End, which would be allocated for each call
 	gate     *Gate         // nil unless a Gate guards the channel
 	restart  signal
-	changed  signal // fires when State may have changed, except through gate
+	restarts atomic.Uint64 // the signs of a restart, without those that CheckPeriodically assumes
+	changed  signal        // fires when State may have changed, except through gate
 	port     portState
 	protocol protocolState
 	presence presence

@@ -57,6 +57,12 @@ func (c *Channel) NoteRestart() {
 }
 
 func (c *Channel) signalRestart() {
+	c.restarts.Add(1)
+	c.assumeRestart()
+}
+
+// assumeRestart has the app asked again what it handles.
+func (c *Channel) assumeRestart() {
 	c.protocol.confirmed.Store(false)
 	c.restart.fire()
 }
@@ -73,7 +79,7 @@ func (c *Channel) WatchRestarts(ctx context.Context, check RestartCheck) {
 	if check == CheckPeriodically {
 		group.Go(func() {
 			for backoff.Sleep(ctx, recheckInterval) {
-				c.signalRestart()
+				c.assumeRestart()
 			}
 		})
 	}

@@ -69,6 +69,9 @@ type Block struct {
 	// warnNoPort logs only at its first call.
 	warnNoPort  func()
 	warnWaiting rate.Sometimes
+	failureLog  diagnostics.RetryLog
+	// handlers has the jobs that the app's process has handled.
+	handlers app.Handlers
 	// receiving tracks the calls of ReceiveJobs, including earlier ones whose jobs still run.
 	receiving sync.WaitGroup
 
@@ -220,6 +223,9 @@ func fromStored(name string, stored *schedulerv1.Job) Job {
 		Name: name, Schedule: stored.Schedule, Repeats: stored.Repeats, DueTime: stored.DueTime, Ttl: stored.Ttl,
 		Data: stored.GetData(), FailurePolicy: stored.GetFailurePolicy(),
 	}}
+	if job.FailurePolicy == nil { // Some releases of the Go SDK panic without a policy, and Dapr's quickstarts expect this one.
+		job.FailurePolicy = schedulerapi.DaprsDefaultPolicy()
+	}
 	if workflow, _ := schedulerext.WorkflowOf(stored); workflow != nil {
 		schedulerext.SetWorkflow(job.Job, workflow.Encode())
 	}

@@ -38,8 +38,12 @@ import (
 // absentBackoff is the minimum time for which the sidecar takes no jobs after the app was unreachable.
 const absentBackoff = 500 * time.Millisecond
 
-// errNoHandler is in the error of a firing for which the app has no handler. A retry would not help.
-var errNoHandler = errors.New("the app has no handler for it")
+var (
+	// errNotFound is in the error of a firing to which the app has responded with 404 or NotFound.
+	errNotFound = errors.New("404")
+	// errNotAllowed stands for 405, with which a server that serves GET on every path refuses an unknown POST.
+	errNotAllowed = errors.New("405")
+)
 
 // errWithdrawn ends a firing whose job was deleted or replaced while the firing waited for the app.
 var errWithdrawn = errors.New("the job was deleted or replaced")
@@ -115,6 +119,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
 	}
 	overload := b.o.Load.Watch()
+	process := b.o.App.Process()
 	err := b.deliver(ctx, name, func(ctx context.Context) error { return outbound.Do(ctx, &target, 0, attempt) })
 	if errors.Is(err, errWithdrawn) {
 		tracing.End(span, nil)
@@ -129,21 +134,35 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return schedulerclient.ErrNotDelivered
 	}
 	b.metrics.record(start, err == nil)
+	// Many SDKs serve all jobs on one route or method, so only a success of the same name shows that the app knows the job.
+	known := err != nil && b.handlers.Has(process, name)
 	switch {
-	case errors.Is(err, errNoHandler):
-		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
+	case err == nil:
+		b.handlers.Add(process, name)
+	case errors.Is(err, errNotFound) && known:
+		b.warnOfFailure(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
 		b.recordDrop(name, err)
 		return nil
-	case err != nil && overload.Overloaded() && b.allowsRetry(ctx, name):
+	case lacksHandler(err) && !known:
+		err = fmt.Errorf("%w: %w", schedulerclient.ErrNoHandler, err)
+		b.warnOfFailure(fmt.Sprintf("the job %q waits for a version of the app that handles it: %v", name, err))
+		b.recordWait(name, err)
+		return err
+	case overload.Overloaded() && b.allowsRetry(ctx, name):
 		b.warnWaiting.Do(func() {
 			b.log.Warn(fmt.Sprintf("the job %q has failed during an overload, so it runs again a few times before its failure policy applies: %v", name, err))
 		})
 		err = admission.Excused(err)
-	case err != nil:
-		b.log.Warn(fmt.Sprintf("the job %q has failed, so its failure policy applies: %v", name, err))
+	default:
+		b.warnOfFailure(fmt.Sprintf("the job %q has failed, so its failure policy applies: %v", name, err))
 	}
 	b.record(name, err)
 	return err
+}
+
+// lacksHandler reports whether the app has responded as it would without a handler for the job.
+func lacksHandler(err error) bool {
+	return errors.Is(err, errNotFound) || errors.Is(err, errNotAllowed) || status.Code(err) == codes.Unimplemented
 }
 
 func (b *Block) allowsRetry(ctx context.Context, name string) bool {
@@ -191,7 +210,7 @@ func (b *Block) sendGRPC(ctx context.Context, name string, data *anypb.Any, link
 	case sessiondelivery.Session(ctx) != nil:
 		return sessiondelivery.ErrNoRoute
 	}
-	return fmt.Errorf("%w: %w", errNoHandler, err)
+	return fmt.Errorf("the app responds with %w: %w", errNotFound, err)
 }
 
 func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
@@ -207,7 +226,9 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	case sessiondelivery.LacksRoute(ctx, res.Status):
 		return sessiondelivery.ErrNoRoute
 	case res.Status == http.StatusNotFound:
-		return fmt.Errorf("%w: it responds to POST %s with 404", errNoHandler, path)
+		return fmt.Errorf("the app responds to POST %s with %w", path, errNotFound)
+	case res.Status == http.StatusMethodNotAllowed:
+		return fmt.Errorf("the app responds to POST %s with %w", path, errNotAllowed)
 	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:
 		return fmt.Errorf("the app responds to POST %s with %d", path, res.Status)
 	}

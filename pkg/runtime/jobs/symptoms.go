@@ -46,6 +46,15 @@ func (b *Block) recordDrop(job string, cause error) {
 	b.o.Symptoms.Broken(symptom.Subject{Kind: symptom.Jobs}, job, fmt.Errorf("a firing of the job %s is dropped, because %w", job, cause))
 }
 
+// recordWait notes a firing that waits for a version of the app with its handler. That is a symptom at once.
+func (b *Block) recordWait(job string, cause error) {
+	b.o.Symptoms.Broken(symptom.Subject{Kind: symptom.Jobs}, job, fmt.Errorf("the job %s waits, because %w", job, cause))
+}
+
+func (b *Block) warnOfFailure(message string) {
+	b.log.Log(context.Background(), b.failureLog.Level(), message)
+}
+
 // misspelledWorkflows returns the jobs that will start a workflow whose name nearly matches one of the app's.
 func (b *Block) misspelledWorkflows(ctx context.Context) (found []symptom.Symptom) {
 	b.scheduled.mu.Lock()

@@ -105,7 +105,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 		b.recordDrop(name, err)
 		return nil
 	case err != nil:
-		b.log.Warn(fmt.Sprintf("the job %q has failed, so its failure policy applies: %v", name, err))
+		b.warnOfFailure(fmt.Sprintf("the job %q has failed, so its failure policy applies: %v", name, err))
 	}
 	b.record(name, err)
 	return err

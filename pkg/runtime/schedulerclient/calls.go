@@ -42,8 +42,8 @@ func (c *Client) Schedule(ctx context.Context, req *schedulerv1.ScheduleJobReque
 	if sent > 1 && status.Code(err) == codes.AlreadyExists {
 		// An earlier attempt whose response was lost may have stored the job.
 		stored, getErr := c.Get(ctx, &schedulerv1.GetJobRequest{Name: req.GetName(), Metadata: req.GetMetadata()})
-		if stored != nil && req.GetJob().GetFailurePolicy() == nil {
-			stored.FailurePolicy = nil // the scheduler has added its default
+		if policy := req.GetJob().GetFailurePolicy(); stored != nil && policy.GetPolicy() == nil {
+			stored.FailurePolicy = policy // Dapr's scheduler has added its default
 		}
 		if getErr == nil && proto.Equal(stored, req.GetJob()) {
 			return nil

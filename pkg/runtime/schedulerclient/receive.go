@@ -31,6 +31,10 @@ type Handler func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) er
 // back at once, and Dapr's only then.
 var ErrNotDelivered = errors.New("the firing was not delivered")
 
+// ErrNoHandler in the error of a Handler says that the app does not know the job. The scheduler offers the firing to each
+// replica in turn, with a backoff and without using up its retries.
+var ErrNoHandler = errors.New("the app has no handler for it")
+
 // receiver is a handler with its running calls.
 type receiver struct {
 	handle  Handler
@@ -285,16 +289,25 @@ func (s *stream) sendResult(id uint64, err error) {
 		return
 	}
 	result := &schedulerv1.WatchJobsRequestResult{Id: id}
-	if err != nil {
+	switch {
+	case errors.Is(err, ErrNoHandler) && s.takesBack(): // Dapr's scheduler knows only success and failure.
+		result.Status = schedulerext.NoHandler
+	case err != nil:
 		result.Status = schedulerv1.WatchJobsRequestResultStatus_FAILED
 	}
 	s.send(result)
 }
 
+// takesBack reports whether the scheduler accepts results other than Dapr's. The header has come before the first firing, so
+// this does not block.
+func (s *stream) takesBack() bool {
+	header, _ := s.call.Header()
+	return capability.TakesBack.Offered(header)
+}
+
 func (s *stream) giveBack(id uint64) {
 	s.refuse()
-	// The header has come before the firing, so this does not block. Sending after CloseSend would abort the stream.
-	if header, _ := s.call.Header(); !s.closed && capability.TakesBack.Offered(header) {
+	if !s.closed && s.takesBack() { // Sending after CloseSend would abort the stream.
 		s.send(&schedulerv1.WatchJobsRequestResult{Id: id, Status: schedulerapi.GivenBack})
 	}
 }

@@ -63,6 +63,9 @@ var fields = [...]struct {
 const (
 	// GivenBack is the result with which a sidecar returns a firing that it has not run.
 	GivenBack schedulerv1.WatchJobsRequestResultStatus = 10001
+	// NoHandler is the result of a firing for which the replica's app has no handler, which another version may have. It
+	// uses up no retry. An older scheduler of ours counts a failure.
+	NoHandler schedulerv1.WatchJobsRequestResultStatus = 10002
 	// WorkflowJobs among the types that a stream accepts asks for the firings of the jobs that start a workflow. No
 	// other stream gets them.
 	WorkflowJobs schedulerv1.JobTargetType = 10003
