@@ -90,8 +90,8 @@ func TestUnimplementedAcknowledgesNothing(t *testing.T) {
 	for _, name := range []string{"single", "bulk"} {
 		require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/"+name, name).Status)
 	}
-	s.WaitLog("the app does not implement the callback OnTopicEvent")
-	s.WaitLog("the app does not implement the callback OnBulkTopicEvent or OnBulkTopicEventAlpha1")
+	s.WaitLog("does not implement OnTopicEvent")
+	s.WaitLog("does not implement OnBulkTopicEvent or OnBulkTopicEventAlpha1")
 	implemented.Store(true)
 	require.ElementsMatch(t, []string{"single", "bulk"}, []string{app.next(t).data, app.next(t).data})
 }

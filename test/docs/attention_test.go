@@ -126,7 +126,7 @@ scopes: [shop]
 			{shopSubscription, "    - startWorkflow:", "    - {match: event.data.price > 1000, startWorkflow: {name: order, id: \"'review-' + event.data.id\", input: event}}\n    - startWorkflow:"},
 		},
 		traffic: `order '{"id": "a1", "item": "hat", "price": "5000"}'`,
-		entry:   `A rule of shop has failed on 1 event from web-orders.*event.data.price > 1000`, next: `dapr logs --app-id shop`, shows: "event.data.price",
+		entry:   `Events from web-orders to shop are failing.*event.data.price > 1000`, next: `dapr logs --app-id shop`, shows: "event.data.price",
 	},
 }
 

@@ -10,7 +10,7 @@ const symptoms = "/v1.0-alpha1/symptoms"
 func symptomOutput(m *machine) (all []string) {
 	m.initialise()
 	m.write(".dapr/components/carts.yaml", "apiVersion: dapr.io/v2alpha1\nkind: Subscription\nmetadata: {name: carts}\n"+
-		"spec: {pubsubname: pubsub, topic: carts, routes: {default: /missing}}\n")
+		"spec: {pubsubname: pubsub, topic: carts, routes: {rules: [{match: 'event.type == \"other\"', path: /other}]}}\n")
 	a := m.runDurable("shop", after)
 	a.publish([]topic{"pubsub/carts"}, "hat")
 	a.call(http.MethodPost, "/v1.0/workflows/dapr/order/start?instanceID=a", `"event"`)

@@ -61,5 +61,7 @@ func (r *Rule) hiddenBy(ctx context.Context, missing error, variables map[string
 
 // isMissing compares text, because cel-go does not export the type of these errors.
 func isMissing(err error) bool {
-	return strings.HasPrefix(err.Error(), "no such key") || strings.HasPrefix(err.Error(), "index out of bounds")
+	text := err.Error()
+	isFieldOfList := strings.HasPrefix(text, "unsupported index type 'string' in list")
+	return strings.HasPrefix(text, "no such key") || strings.HasPrefix(text, "index out of bounds") || isFieldOfList
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// repeats is how many failures in a row are a symptom, once the first is older than symptom.Patience.
 	repeats = 3
-	// Failures without a later success are forgotten after keepFailures, and dropped or misrouted events after
+	// Failures without a later success are forgotten after keepFailures, and dropped events after
 	// keepDrops. No success follows a line of the log, so those are forgotten sooner.
 	keepFailures, keepDrops, keepLogged = 5 * time.Minute, time.Hour, time.Minute
 	// maxSubjects limits the subjects of one kind, whose names callers may choose, and maxItems the items of a subject.
@@ -227,7 +227,7 @@ func (r *Recorder) lasting() (found []symptom.Symptom) {
 
 func keepOf(kind symptom.Kind) time.Duration {
 	switch kind {
-	case symptom.Dropped, symptom.Rule, symptom.Key:
+	case symptom.Dropped, symptom.Key:
 		return keepDrops
 	case symptom.Logged:
 		return keepLogged

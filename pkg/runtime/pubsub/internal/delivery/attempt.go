@@ -247,7 +247,9 @@ func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err 
 	send := func(ctx context.Context) error { return e.sendToTarget(ctx, r, sent.Trace) }
 	if r.Target == nil {
 		callCtx, policies = e.recipient.prepareCall(callCtx, policies)
-		send = func(ctx context.Context) error { return c.send(ctx, s, r.Path, Arrival{&sent, e.number, e.source}) }
+		send = func(ctx context.Context) error {
+			return e.sendToApp(ctx, s, r.Path, Arrival{&sent, e.number, e.source})
+		}
 	} else if c.batcher != nil {
 		// An event for an actor or a workflow is sent alone, so the bulk request to the app must not wait for it.
 		c.batcher.stopWaitingFor(e.Arrival)
@@ -298,6 +300,8 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 	switch {
 	case f.awaitsInstance():
 		policy = &awaitInstance
+	case awaitsRelease(f.err) && !declared:
+		policy = &awaitRelease
 	case declared:
 		policy = f.declared
 	}
@@ -362,8 +366,11 @@ func (e *event) logRetry(f failure) {
 		e.log(slog.LevelDebug, "event is sent again", "reason", err)
 	case errors.Is(err, errclass.AppAway):
 		e.logLimited(slog.LevelInfo, "event is sent again", "error", err)
+	case errors.Is(err, errNoHandler):
+		e.log(e.consumer.waitingLog.Level(), "event waits for a version of the app that handles it", e.failureAttributes("error", err)...)
 	case unusable(err):
-		e.warn("event is sent again, but will fail until the Subscription changes: correct its rule, or give it a deadLetterTopic", "error", err)
+		const advice = "correct its rule, or give it a deadLetterTopic"
+		e.log(e.consumer.waitingLog.Level(), "event is sent again, but will fail until the Subscription changes: "+advice, "error", err)
 	case errors.Is(err, eventtarget.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
 	case f.excused:

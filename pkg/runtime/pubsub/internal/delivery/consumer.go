@@ -14,10 +14,12 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
@@ -40,6 +42,9 @@ type Consumer struct {
 	// current is the subscription for the next attempt. A reload can replace the subscription while events are
 	// processed.
 	current atomic.Pointer[subscription.Subscription]
+
+	// handlers has the routes on which the app's process has handled an event of this topic.
+	handlers app.Handlers
 
 	slots *slots
 	// pace holds events back while the app's requests wait for a component. It is nil with bulkSubscribe, where it would
@@ -80,6 +85,7 @@ type Consumer struct {
 	warnLimit  *rate.Limiter
 	blockedLog rate.Sometimes
 	noIDLog    rate.Sometimes
+	waitingLog diagnostics.RetryLog
 
 	progress progress
 	// reception says whether the consumer is subscribed at the broker, and is nil until Run is called.

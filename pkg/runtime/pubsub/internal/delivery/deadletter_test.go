@@ -152,7 +152,7 @@ func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 			defer cancel()
 			return handle(ctx, t, c, `{"id":"1"}`)
 		}
-		for _, response = range []error{errAppUnavailable, errStreamEnded, classifyCallError(t.Context(), app.ErrBusy), errUnimplemented} {
+		for _, response = range []error{errAppUnavailable, errStreamEnded, classifyCallError(t.Context(), app.ErrBusy), errNoHandler} {
 			require.False(t, acknowledged())
 		}
 		require.Empty(t, f.published)

@@ -7,10 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
-	"google.golang.org/protobuf/types/known/emptypb"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -58,23 +54,11 @@ func (e *event) leaveToPod(session *sessions.Session) {
 }
 
 // sessionLacksTopic reports whether a gRPC app under "dapr run --join" has failed or dropped an event only because that
-// app does not subscribe to the topic. The response does not say so, so the app is asked for its subscriptions. An
-// empty list proves nothing for a declarative subscription, which apps need not list.
+// app does not subscribe to the topic. The response does not say so, so the app is asked for its subscriptions.
 func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err error, dropped bool) bool {
 	session := sessiondelivery.Session(ctx)
 	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
-	if session == nil || !suspect {
-		return false
-	}
-	list, err := app.Callback(ctx, session.App, runtimev1.AppCallbackClient.ListTopicSubscriptions, &emptypb.Empty{})
-	if err != nil {
-		return false
-	}
-	listed := slices.ContainsFunc(list.GetSubscriptions(), func(own *runtimev1.TopicSubscription) bool {
-		return own.GetPubsubName() == s.PubsubName && own.GetTopic() == s.Topic
-	})
-	listsItsTopics := s.Type == subscription.Programmatic || len(list.GetSubscriptions()) > 0
-	return listsItsTopics && !listed
+	return session != nil && suspect && omitsTopic(ctx, session.App, s)
 }
 
 // sessionApp is an app on a developer's machine that has joined a cluster with "dapr run --join". It gets the events

@@ -65,7 +65,11 @@ func (e *event) recordFailure(err error) {
 	backPressure := errors.Is(err, eventtarget.ErrBacklog) && c.queues.stoppedFor(e.ticket) < symptom.Patience
 	// The failures that have opened a circuit breaker say more than its refusals.
 	unsent := errors.Is(err, errclass.AppAway) || errors.Is(err, resiliency.ErrRefused)
-	if !backPressure && !unsent {
+	switch {
+	case backPressure, unsent:
+	case errors.Is(err, errNoHandler), errors.Is(err, errRule): // Time alone cures neither, so they are symptoms at once.
+		c.report.Symptoms.Broken(c.subject(), e.item(), withReason(err))
+	default:
 		c.report.Symptoms.Record(c.subject(), e.item(), withReason(err))
 	}
 }

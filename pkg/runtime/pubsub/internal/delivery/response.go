@@ -23,13 +23,16 @@ import (
 var (
 	// errDropped means that the app does not want the event, now or later.
 	errDropped = eventdrop.New(eventdrop.AppDropped, "the app drops the event")
-	// errRouteNotFound means that an HTTP app has responded with 404, which has the same effect as the status DROP.
+	// errRouteNotFound means that an HTTP app has responded with 404 on a route that it is known to have, which has the
+	// same effect as the status DROP.
 	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
+	// errNotAllowed stands for 405, with which a server that serves GET on every path refuses an unknown POST.
+	errNotAllowed = errors.New("405")
 	// errRetry means that the app wants the event again.
 	errRetry = errclass.ErrRetry
-	// errUnimplemented means that a gRPC app has no handler for the event. The app's next version may have a handler, so
-	// the event is kept.
-	errUnimplemented = errors.New("the app does not implement the callback")
+	// errNoHandler means that this version of the app has no handler for the event. Another version may have one, so the
+	// event waits, and uses up no retry.
+	errNoHandler = errors.New("the app has no handler for the event")
 	// errAppUnavailable means that the app did not get the event, because it is unreachable, not healthy
 	// or busy.
 	errAppUnavailable = errors.New("the app cannot be reached")

@@ -36,7 +36,7 @@ func deadLetterOf(t *testing.T, protocol app.Protocol, l net.Listener, bulk bool
 	mgr := managerWith(Options{App: channel}, telemetry.NewLogger(&log, telemetry.LogOptions{}))
 	spec := resource.SubscriptionSpec{PubsubName: "p", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/t"}}
 	spec.BulkSubscribe.Enabled, spec.BulkSubscribe.MaxMessagesCount = bulk, 1
-	s, err := subscription.New(spec, subscription.Declared)
+	s, err := subscription.New(spec, subscription.Programmatic) // so that a 404 is a verdict
 	require.NoError(t, err)
 	f, br := new(recordingDriver), plain()
 	br.PublishTarget, br.PubSub = new(outbound.Target), struct {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -88,14 +89,17 @@ func decide(f failure) (next action, declared bool) {
 		// end. An event that would start an already running workflow instance is dropped too, because a rule sets the
 		// instance ID precisely so that the workflow starts only once.
 		return drop, false
+	case errors.Is(f.err, errNoHandler), errors.Is(f.err, errRule) && f.fromDeadLetterTopic:
+		// Another version of the app may have the handler, so the event uses up no retry. The event that fails a rule
+		// would come back without end as a dead letter.
+		return f.retrier(false), false
 	case (unwanted || unusable(f.err)) && f.deadLetters:
 		return deadLetter, false
 	case unwanted:
 		return drop, false
 	}
 	declared = f.awaitsInstance() || f.hasDeclaredRetry()
-	// A missing gRPC callback never uses up the retries, because the next version of the app may have the callback.
-	exhausted := !declared && !errors.Is(f.err, errUnimplemented)
+	exhausted := !declared
 	switch {
 	case exhausted && f.deadLetters:
 		return deadLetter, false
@@ -103,18 +107,37 @@ func decide(f failure) (next action, declared bool) {
 		return reject, false
 	case exhausted && f.volatile && f.declared != nil:
 		return drop, false
+	}
+	return f.retrier(declared), declared
+}
+
+// retrier returns keep if the sidecar must retry the event, and postpone if the broker can. declared is the result of
+// decide.
+func (f failure) retrier(declared bool) action {
+	switch {
 	case f.ordered:
 		// The sidecar retries an ordered event itself, because later events would overtake one returned to the broker.
-		return keep, declared
+		return keep
 	case f.redelivery == broker.Never:
-		return keep, declared
+		return keep
 	case f.redelivery == broker.Uncounted && declared:
 		// This broker does not count deliveries, so the sidecar keeps the event to enforce the policy's number of
 		// retries.
-		return keep, declared
+		return keep
 	}
-	return postpone, declared
+	return postpone
 }
+
+// awaitRelease is the retry policy for an event that waits for a change of the app or the Subscription. For about three
+// minutes, which cover a rollout, it has the default backoff. Then it slows down, because the backlog of a version that
+// was rolled back may wait for days.
+var awaitRelease = resiliency.Policy{MaxRetries: -1, Wait: func(retry int) time.Duration {
+	const quickRetries, slowPause = 25, time.Minute
+	if retry <= quickRetries {
+		return backoff.Persistent(retry)
+	}
+	return backoff.Jitter(slowPause)
+}}
 
 // awaitInstance is the retry policy for an event whose workflow instance does not exist yet. The delays double from 100
 // ms to 10 s, and add up to 5 minutes. The policy counts retries and ignores the event's age, because an event from a

@@ -39,7 +39,7 @@ func TestDecide(t *testing.T) {
 		"the broker gives it up, in order too":            {failure{err: failed, count: 1, rejectable: true, ordered: true}, reject, false},
 		"but not before the declared retries":             {failure{err: failed, count: 2, declared: twice, rejectable: true, redelivery: broker.Uncounted}, keep, true},
 		"nor with a dead-letter topic":                    {failure{err: failed, count: 1, rejectable: true, deadLetters: true}, deadLetter, false},
-		"nor without a callback":                          {failure{err: errUnimplemented, count: 1, rejectable: true, redelivery: broker.Uncounted}, postpone, false},
+		"nor without a callback":                          {failure{err: errNoHandler, count: 1, rejectable: true, redelivery: broker.Uncounted}, postpone, false},
 		"the app drops it":                                {failure{err: errDropped, count: 1, declared: always}, drop, false},
 		"the app drops it, with dead letters":             {failure{err: errDropped, count: 1, declared: always, deadLetters: true}, deadLetter, false},
 		"expired":                                         {failure{err: errExpired, count: 1}, drop, false},
@@ -49,8 +49,8 @@ func TestDecide(t *testing.T) {
 		"no rule matches a dead letter":                   {failure{err: subscription.ErrNoRoute, count: 1, deadLetters: true, fromDeadLetterTopic: true}, drop, false},
 		"the app is away":                                 {failure{err: errAppUnavailable, count: 3, declared: twice, deadLetters: true, volatile: true}, waitForApp, false},
 		"the circuit breaker is open":                     {failure{err: resiliency.ErrRefused, count: 1, deadLetters: true}, waitForApp, false},
-		"no callback is no dead letter":                   {failure{err: errUnimplemented, count: 1, deadLetters: true, redelivery: broker.Counted}, postpone, false},
-		"no callback does not drop from memory":           {failure{err: errUnimplemented, count: 3, declared: twice, redelivery: broker.Counted, volatile: true}, postpone, false},
+		"no callback is no dead letter":                   {failure{err: errNoHandler, count: 1, deadLetters: true, redelivery: broker.Counted}, postpone, false},
+		"no callback does not drop from memory":           {failure{err: errNoHandler, count: 3, declared: twice, redelivery: broker.Counted, volatile: true}, postpone, false},
 	} {
 		next, declared := decide(tt.failure)
 		require.Equal(t, tt.want, next, name)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
@@ -19,9 +18,8 @@ import (
 var errRule = errors.New("a rule fails on the event")
 
 // route evaluates the subscription's routing rules, and returns the event's route. A rule that reads a missing field
-// does not match. Any other error in a rule, such as comparing "5000" with 1000, fails the attempt if the event can go
-// to a dead-letter topic. Otherwise that rule does not match, and a warning is logged. The warning and the metric of
-// failing rules are limited to an event's first attempt.
+// does not match. Any other error in a rule, such as comparing "5000" with 1000, fails the attempt. The metric of failing
+// rules counts only an event's first attempt.
 func (e *event) route(ctx context.Context, s *subscription.Subscription) (*subscription.Route, error) {
 	c := e.consumer
 	first := !e.routed && e.delivery != nil && e.delivery.Failures == 0
@@ -31,15 +29,10 @@ func (e *event) route(ctx context.Context, s *subscription.Subscription) (*subsc
 		if first {
 			c.report.Metrics.RuleError(c.broker.Name, c.topic, missing)
 		}
-		switch {
-		case missing:
-			e.log(slog.LevelDebug, "a rule counts as false", "rule", r.MatchText, "reason", err)
-		case s.TakesUnwanted(e.Topic):
+		if !missing {
 			return fmt.Errorf("%w: %.200s: %w", errRule, r.MatchText, err)
-		case first:
-			c.report.Symptoms.Broken(symptom.Subject{Kind: symptom.Rule, Name: c.broker.Name, Topic: c.topic}, "", fmt.Errorf("%.200s: %w", r.MatchText, err))
-			e.warn("a rule fails on an event, and counts as false: check the types of its fields, or give the subscription a deadLetterTopic", "rule", r.MatchText, "error", err)
 		}
+		e.log(slog.LevelDebug, "a rule counts as false", "rule", r.MatchText, "reason", err)
 		return nil
 	})
 }

@@ -48,8 +48,13 @@ func TestRuleThatTimesOutIsEvaluatedAgain(t *testing.T) {
 func TestRulesThatCannotBeEvaluated(t *testing.T) {
 	for _, tt := range []struct{ data, deadLetterTopic, path, reason, log string }{
 		{`{"amount":"5000"}`, "dead", "", "failed", "moved to the dead-letter topic.*amount > 1000"},
-		{`{"amount":"5000"}`, "", "/pay", "failed", "warn.*a rule fails.*amount > 1000"},
 		{`{}`, "dead", "/pay", "missing_field", "^$"},
+		// A topic has events of several shapes.
+		{`{"name":"Ada"}`, "", "/pay", "missing_field", "^$"},
+		{`"a text"`, "", "/pay", "missing_field", "^$"},
+		{`[1, 2]`, "", "/pay", "missing_field", "^$"},
+		{`7`, "", "/pay", "missing_field", "^$"},
+		{`null`, "", "/pay", "missing_field", "^$"},
 	} {
 		l := newLedger(t, Options{}, nil)
 		l.log.Reset()
@@ -61,10 +66,24 @@ func TestRulesThatCannotBeEvaluated(t *testing.T) {
 			called = path
 			return nil
 		})
-		require.True(t, handle(t.Context(), t, c, `{"data":`+tt.data+"}"))
+		require.Equal(t, "acknowledged", offer(t, c, `{"data":`+tt.data+"}", 0), tt.data)
 		require.Equal(t, tt.path, called)
 		require.Equal(t, tt.path == "", len(l.driver.published) == 1)
 		require.InDelta(t, 1, testutil.ToFloat64(l.o.Report.Metrics.RuleErrors.WithLabelValues("pubsub", "", tt.reason, "t")), 0)
 		require.Regexp(t, tt.log, l.log.String())
+	}
+}
+
+func TestEventWaitsIfARuleCannotBeEvaluated(t *testing.T) {
+	for _, deadLetterTopic := range []string{"", "t"} { // An event from the dead-letter topic cannot go there again.
+		l := newLedger(t, Options{}, nil)
+		s := subscribed(t, resource.SubscriptionSpec{Routes: resource.Routes{
+			Rules: []resource.Rule{{Match: "event.data.amount > 1000", Path: "/approve"}}, Default: "/pay",
+		}})
+		s.DeadLetterTopic = deadLetterTopic
+		c := l.NewConsumer(l.broker, s, func(context.Context, *subscription.Subscription, string, Arrival) error { return nil })
+		require.Equal(t, "postponed", offer(t, c, `{"data":{"amount":"5000"}}`, 0))
+		require.Empty(t, l.driver.published)
+		require.Regexp(t, "warn.*until the Subscription changes.*amount > 1000", l.log.String())
 	}
 }

@@ -78,6 +78,9 @@ func (a *appCaller) post(ctx context.Context, path string, header http.Header, c
 	case resp.Status == http.StatusNotFound:
 		body := readErrorBody(resp)
 		return nil, withResponse(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
+	case resp.Status == http.StatusMethodNotAllowed:
+		body := readErrorBody(resp)
+		return nil, withResponse(errclass.MarkStatus(fmt.Errorf("POST %s responded with %w", path, errNotAllowed), resp.Status), body)
 	case resp.Status < 200 || resp.Status > 299:
 		body := readErrorBody(resp)
 		return nil, withResponse(errclass.MarkStatus(fmt.Errorf("POST %s responded with %d", path, resp.Status), resp.Status), body)
@@ -100,7 +103,7 @@ func (a *appCaller) sendGRPC(ctx context.Context, s *subscription.Subscription, 
 	request.Topic = e.CallbackTopic()
 	response, err := app.Callback(withHeader(ctx, a.header(s, e.CloudEvent)), sessiondelivery.App(ctx, a.app), runtimev1.AppCallbackClient.OnTopicEvent, request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, sessiondelivery.Explain(ctx, err))
+		return fmt.Errorf("%w, or does not implement OnTopicEvent: %w", errNoHandler, sessiondelivery.Explain(ctx, err))
 	}
 	if sessionLacksTopic(ctx, s, err, response.GetStatus() == runtimev1.TopicEventResponse_DROP) {
 		return sessiondelivery.ErrNoRoute

@@ -84,7 +84,7 @@ func (a *appCaller) callGRPC(ctx context.Context, s *subscription.Subscription, 
 	}
 	response, err := a.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.BatchHeader(s.PubsubName)), sessiondelivery.App(ctx, a.app), request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, sessiondelivery.Explain(ctx, err))
+		return fmt.Errorf("%w, or does not implement OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errNoHandler, sessiondelivery.Explain(ctx, err))
 	}
 	if sessionLacksTopic(ctx, s, err, dropsAll(response)) {
 		return sessiondelivery.ErrNoRoute

@@ -28,11 +28,14 @@ func unusable(err error) bool {
 	return errors.Is(err, errExpression) || errors.Is(err, errRule) || errors.Is(err, eventtarget.ErrRefused)
 }
 
+// awaitsRelease reports whether the event cannot be handled until the app or the Subscription changes.
+func awaitsRelease(err error) bool { return errors.Is(err, errNoHandler) || unusable(err) }
+
 // concernsOnlyTheEvent reports whether an error is specific to one event, or to its actor or workflow instance. Such an
 // error must not open the circuit breaker, which would stop all other events too.
 func concernsOnlyTheEvent(err error) bool {
 	return eventdrop.ReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBlocked) ||
-		errors.Is(err, eventtarget.ErrInstance) || unusable(err)
+		errors.Is(err, eventtarget.ErrInstance) || awaitsRelease(err)
 }
 
 // sendToTarget passes the event to the actor or workflow of its route. trace is the trace context of the attempt.

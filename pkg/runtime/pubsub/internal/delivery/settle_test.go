@@ -105,7 +105,9 @@ func TestEveryAcknowledgedEventIsAccountedFor(t *testing.T) {
 				spec := resource.SubscriptionSpec{Routes: routes, DeadLetterTopic: deadLetterTopic}
 				spec.BulkSubscribe.Enabled = tt.bulk
 				spec.BulkSubscribe.MaxAwaitDurationMs = 1
-				require.True(t, handle(t.Context(), t, l.newAppConsumer(l.broker, subscribed(t, spec)), `{"specversion":"1.0","id":"e7",`+tt.fields+"}"))
+				c := l.newAppConsumer(l.broker, subscribed(t, spec))
+				c.handlers.Add(channel.Process(), "/missing")
+				require.True(t, handle(t.Context(), t, c, `{"specversion":"1.0","id":"e7",`+tt.fields+"}"))
 				failures := ""
 				for _, span := range finish() {
 					failures += span.Tags["error"]

@@ -56,13 +56,6 @@ func (s *Subscription) Route(ctx context.Context, e *envelope.CloudEvent, failed
 	return nil, ErrNoRoute
 }
 
-// TakesUnwanted reports whether an event of the topic that cannot be routed may go to the subscription's dead-letter
-// topic. The result is false if there is no such topic, or if the event came from it: a subscription to "orders.*" with
-// the dead-letter topic "orders.dead" would get the event again without end.
-func (s *Subscription) TakesUnwanted(topic string) bool {
-	return s.DeadLetterTopic != "" && s.DeadLetterTopic != topic
-}
-
 // HasTargets reports whether any route of the subscription leads to an actor or a workflow.
 func (s *Subscription) HasTargets() bool {
 	return slices.ContainsFunc(s.RouteTable, func(r Route) bool { return r.Target != nil })
