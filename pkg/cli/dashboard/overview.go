@@ -73,7 +73,7 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	for _, row := range o.Rows {
 		o.add(row)
 	}
-	system := attention.System{Running: running, Rows: o.Rows, Edges: edges, FailedSteps: attention.FailedSteps(r.Source), Problem: failed}
+	system := attention.System{Source: r.Source, Running: running, Rows: o.Rows, Edges: edges, FailedSteps: attention.FailedSteps(r.Source), Problem: failed}
 	items, pending := system.Items()
 	if pending {
 		o.Attention.Pending = []string{"apps"}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -169,6 +170,29 @@ func (s Scheduler) Get(ctx context.Context, key schedulerapi.Key) (Job, error) {
 func (s Scheduler) Delete(ctx context.Context, key schedulerapi.Key) (bool, error) {
 	n, err := s.admin.Delete(ctx, schedulerapi.DeleteRequest{Keys: []schedulerapi.Key{key}})
 	return n > 0, explain(err)
+}
+
+// DeleteFailing is DeleteAll for the jobs whose next firing has failed. It spares those of workflows and delayed events.
+func (s Scheduler) DeleteFailing(ctx context.Context, prefixes []string) (deleted int, _ error) {
+	var keys []schedulerapi.Key
+	for _, prefix := range prefixes {
+		for r, err := range schedulerapi.All(ctx, s.admin, schedulerapi.ListRequest{Prefix: prefix}) {
+			if err != nil {
+				return 0, explain(err)
+			}
+			if r.Attempts > 0 && !reservedactor.Is(r.Key.ActorType) {
+				keys = append(keys, r.Key)
+			}
+		}
+	}
+	for page := range slices.Chunk(keys, schedulerapi.MaxPageJobs) {
+		n, err := s.admin.Delete(ctx, schedulerapi.DeleteRequest{Keys: page})
+		deleted += n
+		if err != nil {
+			return deleted, explain(err)
+		}
+	}
+	return deleted, nil
 }
 
 // DeleteAll deletes the jobs with the given Prefixes, and counts them. After an error, some may be deleted.

@@ -1,9 +1,12 @@
 package scheduler
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -45,6 +48,7 @@ func newCmdDelete(opts *options) *cobra.Command {
 
 func newCmdDeleteAll(opts *options) *cobra.Command {
 	var output string
+	var failing bool
 	cmd := &cobra.Command{
 		Use:     "delete-all FILTER",
 		Aliases: []string{"da", "delall"},
@@ -55,9 +59,13 @@ func newCmdDeleteAll(opts *options) *cobra.Command {
   app, app/APP
   actor/TYPE, actor/TYPE/ID
   event/APP (its delayed events)
-  workflow, workflow/APP, workflow/APP/INSTANCE (with their activities)`,
+  workflow, workflow/APP, workflow/APP/INSTANCE (with their activities)
+
+With --failing, delete only your jobs and reminders that wait for a retry. A recurring
+one is deleted with all its later firings.`,
 		Example: `  dapr scheduler delete-all app/shop
-  dapr scheduler delete-all actor/Cart/ann`,
+  dapr scheduler delete-all actor/Cart/ann
+  dapr scheduler delete-all actor/Cart --failing`,
 		Args: cmdutil.ArgsAsInUse(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := schedules.Prefixes(opts.namespace, args[0]); err != nil {
@@ -68,7 +76,14 @@ func newCmdDeleteAll(opts *options) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				n, err := s.DeleteAll(cmd.Context(), prefixes)
+				if failing && opts.throughSidecars {
+					return fmt.Errorf("--failing needs %w", tenant.ErrNeedsScheduler)
+				}
+				remove := s.DeleteAll
+				if failing {
+					remove = s.DeleteFailing
+				}
+				n, err := remove(cmd.Context(), prefixes)
 				if err != nil {
 					return err
 				}
@@ -76,6 +91,7 @@ func newCmdDeleteAll(opts *options) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&failing, "failing", false, "Delete only the jobs and reminders whose next firing has failed")
 	cmdutil.TypedOutputFlag(cmd, &output, "json", "yaml")
 	return cmd
 }

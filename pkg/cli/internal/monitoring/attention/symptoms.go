@@ -57,7 +57,9 @@ func (s System) symptoms() (found []Item) {
 				item.exit = row.exit()
 				found = append(found, item)
 			case one.Kind != symptom.Calls:
-				found = append(found, OfSymptom(row.ID, one))
+				item := OfSymptom(row.ID, one)
+				item.Text += s.howToDrop(row.ID, one)
+				found = append(found, item)
 			case s.row(one.Name).Health.Label != starting:
 				found = append(found, s.ofCalls(row, one))
 			}

@@ -14,6 +14,8 @@ import (
 
 // System is the apps of a namespace at one moment.
 type System struct {
+	// Source is where the apps run, which the suggested commands must reach.
+	Source  source.Source
 	Running []traffic.App
 	// Rows also has the apps that are stopped or asleep.
 	Rows  []App
@@ -29,6 +31,7 @@ func Look(ctx context.Context, src source.Source, monitor *traffic.Monitor) (s S
 	if s.Running, err = monitor.ReadNow(ctx, src, ""); err != nil {
 		return s, err
 	}
+	s.Source = src
 	refreshHistories(ctx, src, s.Running)
 	now := time.Now()
 	s.Edges = make(map[traffic.Edge]traffic.Rate)

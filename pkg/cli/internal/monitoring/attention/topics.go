@@ -57,7 +57,7 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 		if why := s.whyStopped(src, sub); why != "" {
 			found = append(found, Item{
 				Tone: "bad", Icon: "events", Title: "The backlog of " + sub.AppID + " in " + sub.Topic + " has stopped moving",
-				Text:  "It has " + countOf(sub.Waiting, "event") + ", the oldest from " + ago(sub.Waiting.Oldest) + ": " + why,
+				Text:  "It has " + countOf(sub.Waiting, "event") + ", the oldest from " + ago(sub.Waiting.Oldest) + ": " + why + s.howToPurge(sub.AppID, sub.PubSub, sub.Topic),
 				Place: place("events", "pubsub", sub.PubSub, "topic", sub.Topic, "app", sub.AppID, "of", topicapi.Waiting),
 			})
 		}

@@ -1,0 +1,31 @@
+package attention
+
+import (
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+)
+
+// howToDrop returns a sentence with the command that drops the work which a symptom keeps waiting, or "". It goes at the
+// end of an item's text.
+func (s System) howToDrop(app string, one symptom.Symptom) string {
+	switch {
+	case one.Kind == symptom.Events && one.Topic != "":
+		return s.howToPurge(app, one.Name, one.Topic)
+	case one.Kind == symptom.Jobs:
+		return s.howToDeleteFailing("jobs", schedules.App+"/"+app)
+	case one.Kind == symptom.Reminders:
+		return s.howToDeleteFailing("reminders", schedules.Actor+"/"+one.Name)
+	}
+	return ""
+}
+
+func (s System) howToPurge(app, pubsub, topic string) string {
+	args := commandline.Arguments("topics purge", []string{topic}, "--app-id", app, "--pubsub", pubsub)
+	return after(". To drop all waiting events: ", commandline.For(s.Source, args...))
+}
+
+func (s System) howToDeleteFailing(noun, filter string) string {
+	args := commandline.Arguments("scheduler delete-all --failing", []string{filter})
+	return after(". To delete the failing "+noun+": ", commandline.For(s.Source, args...))
+}
