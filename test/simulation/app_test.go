@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,6 +21,10 @@ type app struct {
 	namespace, id string
 	// replicas is the number of pods while the app is awake.
 	replicas int
+	// hasNewRoutes is what new pods get. releasesRoutes is set by the one fault that may change it.
+	hasNewRoutes, releasesRoutes atomic.Bool
+	// databaseDown counts the faults that keep the handlers' own database down.
+	databaseDown atomic.Int32
 
 	mu   sync.Mutex
 	pods []*pod

@@ -69,6 +69,8 @@ var faults = []fault{
 	{name: "a process is isolated", inject: func(o *outage) { o.until(o.world.net.cut(o.process(), nil)) }, holdsMessages: true, strandsAlarms: true},
 	{name: "a link is cut", inject: cutLink, holdsMessages: true, strandsAlarms: true},
 	{name: "an app is rolled out", inject: rollOutUnderCalls},
+	{name: routesAreReleased, inject: releaseRoutes, bringsWork: true, weight: 2, recovery: releaseRecovery},
+	{name: handlersFail, inject: failHandlers, bringsWork: true, weight: 2},
 	{name: "an app has no replicas", inject: func(o *outage) { o.until(o.app().hold(o.wayToStop())) }, strandsAlarms: true},
 	{name: "no app has replicas for hours", inject: stopForHours, strandsAlarms: true},
 	{name: "the store refuses writes", inject: func(o *outage) { o.raise(&o.world.storeServer.refusesWrites) }, strandsAlarms: true},

@@ -32,6 +32,8 @@ type task struct {
 	Appends bool `json:"appends,omitempty"`
 	// Saves makes the handler save the ID as a key, and fail if that fails.
 	Saves bool `json:"saves,omitempty"`
+	// UsesDatabase makes the handler fail while the database of its app is down.
+	UsesDatabase bool `json:"usesDatabase,omitempty"`
 	// Next is a call that the handler makes and awaits.
 	Next    *call  `json:"next,omitempty"`
 	Padding string `json:"padding,omitempty"`
@@ -156,6 +158,9 @@ func (p *pod) handlers(stopped <-chan struct{}) http.Handler {
 			_ = json.NewEncoder(w).Encode(map[string]any{"entities": []string{p.app.actorType()}, "drainOngoingCallTimeout": drainTimeout.String()})
 		})
 	}
+	if !p.hasNewRoutes {
+		return withoutNewRoutes(mux)
+	}
 	return mux
 }
 
@@ -234,7 +239,8 @@ func (p *process) run(r *http.Request, t task) (result string, succeeded bool) {
 		status, response := p.send(r, http.MethodPost, t.Next.Path, toJSON(t.Next.Task))
 		result, succeeded = result+" "+response, succeeded && status == http.StatusOK
 	}
-	succeeded = succeeded && !p.hasEnded()
+	lacksDatabase := t.UsesDatabase && p.pod.app.databaseDown.Load() > 0
+	succeeded = succeeded && !lacksDatabase && !p.hasEnded()
 
 	w.note(p.pod.name, "ends %s, with success: %t", t.ID, succeeded)
 	w.mu.Lock()

@@ -34,6 +34,8 @@ type pod struct {
 	started time.Time
 	client  *http.Client
 	ready   atomic.Bool
+	// hasNewRoutes says that the app's version handles the topic and the jobs of a release.
+	hasNewRoutes bool
 	// requests counts those that the app and its clients have sent to the sidecar, and that have no response yet.
 	requests atomic.Int32
 
@@ -58,6 +60,7 @@ func (a *app) startPod() *pod {
 	ip := netip.AddrFrom4([4]byte{10, 1, byte(number >> 8), byte(number)})
 	p := &pod{host: w.net.add(fmt.Sprint(a.name(), "-", number), ip), app: a, started: time.Now(), sidecarEnded: make(chan struct{})}
 	p.reload = make(chan struct{}, 2)
+	p.hasNewRoutes = a.hasNewRoutes.Load()
 	patience := requestTimeout
 	if hasSlowStore := w.settings.connections > 0; hasSlowStore {
 		patience += maxWait

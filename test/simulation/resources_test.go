@@ -15,6 +15,7 @@ func (s settings) routes() map[string]string {
 	if s.has(events) || s.has(delayedEvents) {
 		routes[appTopic] = `{default: /event/app}`
 		routes[appRetryTopic] = `{default: /event/app-retry}`
+		routes[releasedTopic] = `{default: /event/` + releasedTopic + `}`
 	}
 	if s.has(targets) {
 		routes[startTopic] = routeByWorkflow(`startWorkflow: {name: NAME, id: event.data.id, input: event.data.input}`)
