@@ -30,7 +30,7 @@ const (
 )
 
 // Dapr's scheduler, and ours after a rollback, retry a job without a failure policy with these numbers, so the stored job
-// has them. This release ignores them, and retries a firing until it succeeds, expires, or the next one is due.
+// has them. This release retries a firing until it succeeds, expires, or the next one is due.
 const (
 	DaprsRetries       = 3
 	DaprsRetryInterval = time.Second

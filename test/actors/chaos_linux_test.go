@@ -75,7 +75,7 @@ func (c *chaosCluster) startCallers() (stop func()) {
 				path, body := "/method/"+p.Cause, ""
 				if random.IntN(5) == 0 {
 					p.Cause = "reminder-" + strconv.Itoa(n)
-					// The default policy gives up after three retries.
+					// The default backoff would make the recovery take longer.
 					path, body = "/reminders/"+p.Cause, fmt.Sprintf(`{"dueTime":"%dms","failurePolicy":{"constant":{"interval":"1s"}}}`, random.IntN(1000))
 				}
 				call, cancel := context.WithTimeout(ctx, 2*time.Second)

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// A reminder has the default three retries, because its turn can fail for other reasons. A job has none, because the
+	// A reminder has three retries, because its turn can fail for other reasons. A job has none, because the
 	// scheduler could give a retry to another replica.
-	soonWithRetries    = `{"dueTime":"3s"}`
+	soonWithRetries    = `{"dueTime":"3s","failurePolicy":{"constant":{"interval":"1s","maxRetries":3}}}`
 	soonWithoutRetries = `{"dueTime":"3s","failurePolicy":{"drop":{}}}`
 )
 

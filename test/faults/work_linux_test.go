@@ -14,7 +14,7 @@ import (
 const (
 	// callLimit is far longer than the sidecars need to notice silence, so that the table shows their time.
 	callLimit = 30 * time.Second
-	// dueNow is a job or a reminder. The default policy would give up after three retries.
+	// dueNow is a job or a reminder. The default backoff would lengthen the measured recovery.
 	dueNow = `{"dueTime":"0s","overwrite":true,"failurePolicy":{"constant":{"interval":"1s"}}}`
 )
 

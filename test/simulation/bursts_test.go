@@ -83,7 +83,7 @@ func simulateBurst(h *history, d *dice, directory string) error {
 		indexed: d.chance(65), streams: pick(d, 1, 3), latency: time.Millisecond, connections: pick(d, storeWorkers, 2*storeWorkers),
 		declaresPool: d.chance(75),
 	}
-	if !s.declaresPool { // Timeouts in the server excuse no handler, so all get the three retries that jobs have by default.
+	if !s.declaresPool { // Timeouts in the server excuse no handler, so all get retries, as jobs do by default.
 		s.workflow["activityRetries"] = []any{map[string]any{"maxAttempts": 4}}
 		s.eventRetries = 3
 	}

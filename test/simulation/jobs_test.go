@@ -353,7 +353,8 @@ func (r *series) compareWithModel(attempts []attempt) (isComplete bool) {
 		}
 		if yields := r.declared == nil && firings+1 < r.firings; retries && yields {
 			wasRetried := i+1 < len(attempts) && attempts[i+1].began.Before(planned.from)
-			if planned.overlaps(retry) && !wasRetried {
+			mayCatchUp := !a.began.Before(planned.from)
+			if mayCatchUp || planned.overlaps(retry) && !wasRetried {
 				return true // nobody knows whether the next attempt is a retry or the next firing
 			}
 			retries = retry.from.Before(planned.from)

@@ -32,7 +32,7 @@ func (r *route) memberFor(job *entry) int {
 			return i
 		}
 	}
-	if isOwnJob := r.actorType == ""; isOwnJob && job.failures() > 0 { // A reminder goes to its actor's host from any member.
+	if job.unhandled > 0 {
 		return r.memberForRetry(job)
 	}
 	return r.leastBusy("")

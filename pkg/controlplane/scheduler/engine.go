@@ -342,7 +342,7 @@ func (e *engine) advance(job *entry, result schedulerv1.WatchJobsRequestResultSt
 		return
 	}
 	if result != schedulerv1.WatchJobsRequestResultStatus_SUCCESS {
-		f := failure{job: job, definition: d, noHandler: result == schedulerext.NoHandler, route: e.routeOf(job)}
+		f := failure{job: job, definition: d, noHandler: result == schedulerext.NoHandler, route: e.routeOf(job), sent: instantOf(sent)}
 		if more {
 			f.nextFiring = instantOf(next)
 		}

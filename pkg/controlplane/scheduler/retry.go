@@ -23,6 +23,8 @@ type failure struct {
 	noHandler bool
 	// nextFiring is the planned time of the firing after this one, or 0 if this is the last.
 	nextFiring instant
+	// sent is when the attempt began.
+	sent instant
 }
 
 // planRetry counts the failure, and returns when the firing is tried again. It returns false if the firing is given up.
@@ -42,10 +44,12 @@ func (f failure) planRetry(now time.Time) (due instant, ok bool) {
 	}
 	due = after(defaultPause(job.failures(), f.route.failing()))
 	superseded := f.nextFiring != 0 && due >= f.nextFiring
+	// The firings that were missed during downtime must not all be lost in one bad moment.
+	catchesUp := f.sent >= f.nextFiring && job.failures() <= schedulerapi.DaprsRetries
 	// An overdue firing must not end at an old replica while a new one has not been asked.
 	othersUntried := f.noHandler && job.failures() < 2*len(f.route.members)-1
 	// A policy without a limit keeps each firing, even when the next is due.
-	persists := !superseded || othersUntried || d.retries == forever
+	persists := !superseded || catchesUp || othersUntried || d.retries == forever
 	return due, persists && !d.expired(due)
 }
 
@@ -73,9 +77,9 @@ func (d definition) hasPolicy() bool {
 // failing counts the jobs that wait for a retry.
 func (r *route) failing() int { return r.future.failing + r.ready.failing }
 
-// memberForRetry returns the index of the member that gets a firing which has failed before, or -1. The least busy one
-// would often be an old replica that fails the job at once. So every other retry goes to the newest member, which in a
-// rollout has the new version, and those in between visit the others in turn.
+// memberForRetry returns the index of the member that gets a firing which has found no handler, or -1. The least busy
+// one would often be an old replica, which refuses the job at once. So every other retry goes to the newest member, which
+// in a rollout has the new version, and those in between visit the others in turn.
 func (r *route) memberForRetry(job *entry) int {
 	count := len(r.members)
 	skipped := 0

@@ -63,6 +63,19 @@ func TestRetriesEndWithTheNextFiringOrTheExpiry(t *testing.T) {
 	assert.Empty(t, w.keys())
 }
 
+func TestMissedFiringHasThreeRetries(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	w.schedule(job("a"), &pb.Job{DueTime: new("-72h"), Schedule: new("@every 24h")})
+	s := w.connect(shop())
+	for range 3 {
+		require.Len(t, s.respondToAll(false), 1)
+		require.Zero(t, w.records()[0].Count)
+		w.clock.Step(time.Second)
+	}
+	assert.Len(t, s.respondToAll(false), 2, "the last retry, and the next firing")
+	assert.EqualValues(t, 1, w.records()[0].Count)
+}
+
 func TestJobOfThePreviousReleaseGetsTheDefaultBackoff(t *testing.T) {
 	// That release has stored a job with the due time "0s", and with 3 retries a second apart in place of a policy.
 	value, err := hex.DecodeString("0001" + "02000000" + "00020000" + "06" + "80897a" + "0873686f70" + "00" + "00" + "081a023073")
@@ -121,13 +134,17 @@ func TestJobWaitsForAReplicaWithItsHandler(t *testing.T) {
 
 func TestOverdueFiringIsOfferedToEachReplica(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
-	old := w.connect(shop())
 	w.schedule(job("tick"), &pb.Job{DueTime: new("-1h"), Schedule: new("@every 1s")})
-	first := old.next()
-	current := w.connect(shop())
-	old.lackHandler(first)
-	assert.Zero(t, w.records()[0].Count)
-	w.clock.Step(time.Second)
-	require.Equal(t, 1, w.status().Unanswered)
-	assert.Equal(t, "tick", current.next().GetName())
+	var replicas []*sidecar
+	for range 4 {
+		replicas = append(replicas, w.connect(shop()))
+		require.Equal(t, 1, w.status().Unanswered)
+	}
+	// Every other retry goes to the newest replica.
+	for _, i := range []int{0, 3, 2, 3, 1, 3} {
+		replicas[i].lackHandler(replicas[i].next())
+		w.clock.Step(longestPause)
+		require.Equal(t, 1, w.status().Unanswered)
+		require.Zero(t, w.records()[0].Count)
+	}
 }

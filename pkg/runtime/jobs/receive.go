@@ -140,7 +140,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	case err == nil:
 		b.handlers.Add(process, name)
 	case errors.Is(err, errNotFound) && known:
-		b.warnOfFailure(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
+		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
 		b.recordDrop(name, err)
 		return nil
 	case lacksHandler(err) && !known:

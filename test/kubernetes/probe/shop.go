@@ -32,7 +32,7 @@ func shop(ctx context.Context, protocol, address, traffic string) error {
 		return api + "publish/events/orders", strconv.Quote(id), nil
 	})
 	handle("POST /schedule/{id}", func(_ *http.Request, id string) (string, string, error) {
-		// The delay keeps jobs waiting in the scheduler at every moment. By default, a job is dropped after three retries.
+		// The delay keeps jobs waiting in the scheduler at every moment.
 		return api + "jobs/" + id, `{"dueTime":"3s","failurePolicy":{"constant":{"interval":"1s"}}}`, nil
 	})
 	handle("POST /repeat/{id}/{period}", func(r *http.Request, id string) (string, string, error) {
