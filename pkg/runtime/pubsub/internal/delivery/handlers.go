@@ -78,6 +78,8 @@ func (e *event) suggestsNoHandler(ctx context.Context, s *subscription.Subscript
 // omitsTopic reports whether a gRPC app lists its topics, and that of the subscription is not among them. An empty list
 // proves nothing for a Subscription file, which apps need not list.
 func omitsTopic(ctx context.Context, channel *app.Channel, s *subscription.Subscription) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	list, err := app.Callback(ctx, channel, runtimev1.AppCallbackClient.ListTopicSubscriptions, &emptypb.Empty{})
 	if err != nil {
 		return false
