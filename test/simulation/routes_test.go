@@ -66,7 +66,6 @@ func (o *outage) release(a *app) {
 		_, report := p.send(http.MethodGet, "/v1.0-alpha1/symptoms", "")
 		return strings.Contains(report, `"kind":"jobs"`)
 	}
-	// The success of another job hides the symptom until the next attempt.
 	await(handOver, func() bool { return !o.isOnlyObstacle() || slices.ContainsFunc(old, isSymptom) })
 	if o.isOnlyObstacle() && !slices.ContainsFunc(old, isSymptom) {
 		w.violate(waitsUnseen, "%s", s.id)

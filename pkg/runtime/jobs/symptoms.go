@@ -46,9 +46,9 @@ func (b *Block) recordDrop(job string, cause error) {
 	b.o.Symptoms.Broken(symptom.Subject{Kind: symptom.Jobs}, job, fmt.Errorf("a firing of the job %s is dropped, because %w", job, cause))
 }
 
-// recordWait notes a firing that waits for a version of the app with its handler. That is a symptom at once.
+// recordWait notes a firing that waits for a version of the app with its handler.
 func (b *Block) recordWait(job string, cause error) {
-	b.o.Symptoms.Broken(symptom.Subject{Kind: symptom.Jobs}, job, fmt.Errorf("the job %s waits, because %w", job, cause))
+	b.o.Symptoms.Waiting(symptom.Subject{Kind: symptom.Jobs}, job, fmt.Errorf("the job %s waits, because %w", job, cause))
 }
 
 func (b *Block) warnOfFailure(message string) {

@@ -48,9 +48,6 @@ const (
 const (
 	// Dropped events come from a component or the workflow API, and have a Reason.
 	Dropped Kind = "dropped"
-	// Rule stands for the events of a component and a Topic on which a rule has failed, and so counted as false.
-	// Only older sidecars report it.
-	Rule Kind = "rule"
 	// Key stands for the instances of the workflow with the Name that have started without their key.
 	Key Kind = "key"
 	// Scope has the Name in a resource's scopes that nearly matches the ID of the app. It is right if that app exists.

@@ -156,9 +156,6 @@ func OfSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Dropped:
 		item.Icon, item.Title = "events", app+" has dropped "+quantity.Count(s.Count, "event")+" from "+origin
 		item.Text = "Reason: " + s.Reason + ". " + lastError(s)
-	case symptom.Rule:
-		item.Icon, item.Title = "events", "A rule of "+app+" has failed on "+quantity.Count(s.Count, "event")+" from "+origin+", and counted as false"
-		item.Text = lastError(s)
 	case symptom.Scope:
 		item.Tone, item.Title, item.Text, item.NoSuchApp = "warn", "A resource is scoped to "+s.Name+", which does not run", s.Error, true
 	case symptom.Discovery:

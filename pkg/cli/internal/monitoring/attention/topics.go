@@ -107,7 +107,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 		return ""
 	}
 	explained := slices.ContainsFunc(row.symptoms(), func(one symptom.Symptom) bool {
-		return one.Name == sub.PubSub && one.Topic == sub.Topic && one.Kind != symptom.Dropped && one.Kind != symptom.Rule
+		return one.Name == sub.PubSub && one.Topic == sub.Topic && one.Kind != symptom.Dropped
 	})
 	if explained {
 		return ""

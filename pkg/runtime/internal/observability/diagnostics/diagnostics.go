@@ -96,7 +96,7 @@ func (r *Recorder) Record(s symptom.Subject, item string, err error) {
 	switch {
 	case r == nil:
 	case err != nil:
-		r.add(s, item, err, false)
+		r.add(s, item, err, ifItLasts)
 	case r.Failing():
 		r.clear(s, item)
 	}
@@ -108,7 +108,15 @@ func (r *Recorder) Failing() bool { return r != nil && r.failing.Load() > 0 }
 // Broken is Record for a failure that nothing retries, and that is thus a symptom at once, until the next success.
 func (r *Recorder) Broken(s symptom.Subject, item string, err error) {
 	if r != nil {
-		r.add(s, item, err, true)
+		r.add(s, item, err, untilAnySuccess)
+	}
+}
+
+// Waiting is Record for an item that no retry helps until the app or its resources change. That is a symptom at once, and
+// the successes of other items do not hide it.
+func (r *Recorder) Waiting(s symptom.Subject, item string, err error) {
+	if r != nil {
+		r.add(s, item, err, untilOwnSuccess)
 	}
 }
 
@@ -117,7 +125,16 @@ func (r *Recorder) Dropped(component, topic, reason string, cause error) {
 	r.Broken(symptom.Subject{Kind: symptom.Dropped, Name: component, Topic: topic, Reason: reason}, "", cause)
 }
 
-func (r *Recorder) add(s symptom.Subject, item string, err error, urgent bool) {
+// urgency says when a failure is a symptom.
+type urgency int
+
+const (
+	ifItLasts urgency = iota
+	untilAnySuccess
+	untilOwnSuccess
+)
+
+func (r *Recorder) add(s symptom.Subject, item string, err error, shown urgency) {
 	if len(s.Name)+len(s.Topic) > maxStored {
 		return
 	}
@@ -136,7 +153,7 @@ func (r *Recorder) add(s symptom.Subject, item string, err error, urgent bool) {
 	}
 	f.last = now
 	f.all.add(text, now)
-	f.all.urgent = f.all.urgent || urgent
+	f.all.urgent = f.all.urgent || shown != ifItLasts
 	if item == "" || len(item) > maxStored {
 		return
 	}
@@ -152,6 +169,7 @@ func (r *Recorder) add(s symptom.Subject, item string, err error, urgent bool) {
 	}
 	if own := f.items[item]; own != nil {
 		own.add(text, now)
+		own.urgent = shown == untilOwnSuccess
 	}
 }
 

@@ -25,10 +25,11 @@ var (
 
 func TestOnlyWhatLastsIsASymptom(t *testing.T) {
 	// In a script, a capital is a failure of that item and a small letter its success. A dot is ten seconds, "!" a
-	// failure without retries, "x" a dropped event, and "#" an error in the log.
+	// failure without retries, "?" a wait of the item a, "x" a dropped event, and "#" an error in the log.
 	for script, count := range map[string]int{
 		"AAA..": 0, "AAA...": 3, "AA......": 0, "ABC...": 3, "AAA...a": 0, "ABC...d": 0,
 		"Ab.Ab.Ab.": 3, "Aa.Bb.Cc.Dd.Aa...": 0,
+		"?": 1, "?b": 1, "?a": 0, "?Ab": 0,
 		"!": 1, "!a": 0, "xa.": 1, "xx" + strings.Repeat(".", 360): 2, "x" + strings.Repeat(".", 361): 0,
 		"AAA" + strings.Repeat(".", 31): 0,
 		"###....":                       0, "#..#..#": 3, "#..#..#.......": 0,
@@ -42,6 +43,8 @@ func TestOnlyWhatLastsIsASymptom(t *testing.T) {
 					time.Sleep(10 * time.Second)
 				case "!":
 					r.Broken(topic, "", errDown)
+				case "?":
+					r.Waiting(topic, "a", errDown)
 				case "x":
 					r.Dropped("bus", "orders", "no_route", errDown)
 				case "#":

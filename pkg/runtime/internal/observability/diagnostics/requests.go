@@ -42,7 +42,7 @@ func (r *Recorder) RecordRequest(operation, component string, err error, relayed
 		r.clear(s, "")
 	case outcome.Refused:
 		s.Name = strings.Clone(component) // the subject must not keep the request in memory
-		r.add(s, "", errors.New(apierror.From(err).Message), false)
+		r.add(s, "", errors.New(apierror.From(err).Message), ifItLasts)
 	case outcome.Unknown:
 	}
 }

@@ -67,8 +67,8 @@ func (e *event) recordFailure(err error) {
 	unsent := errors.Is(err, errclass.AppAway) || errors.Is(err, resiliency.ErrRefused)
 	switch {
 	case backPressure, unsent:
-	case errors.Is(err, errNoHandler), errors.Is(err, errRule): // Time alone cures neither, so they are symptoms at once.
-		c.report.Symptoms.Broken(c.subject(), e.item(), withReason(err))
+	case errors.Is(err, errNoHandler), errors.Is(err, errRule):
+		c.report.Symptoms.Waiting(c.subject(), e.item(), withReason(err))
 	default:
 		c.report.Symptoms.Record(c.subject(), e.item(), withReason(err))
 	}
