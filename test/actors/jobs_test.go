@@ -262,6 +262,29 @@ func TestJobsOfANewVersionPassTheOldReplica(t *testing.T) {
 	waitNoJobs(old)
 }
 
+func TestJobWaitsForAGRPCAppWithItsHandler(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	refusals := make(chan codes.Code, 2)
+	refusals <- codes.Unimplemented
+	refusals <- codes.NotFound
+	server := grpc.NewServer(grpc.UnaryInterceptor(func(ctx context.Context, in any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		if _, isJob := in.(*runtimev1.JobEventRequest); isJob && len(refusals) > 0 {
+			return nil, status.Error(<-refusals, "no such job")
+		}
+		return handle(ctx, in)
+	}))
+	app := jobAlphaApp{calls: make(chan *runtimev1.JobEventRequest, 9)}
+	runtimev1.RegisterAppCallbackAlphaServer(server, app)
+	go server.Serve(l)
+	t.Cleanup(server.Stop)
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: l.Addr().(*net.TCPAddr).Port, Args: []string{"--app-protocol", "grpc"}})
+	scheduleJob(s, "refund", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	waitNoJobs(s)
+	require.Len(t, app.calls, 1)
+}
+
 // jobAlphaApp is a gRPC app of an SDK that knows only the callback's older name.
 type jobAlphaApp struct {
 	runtimev1.UnimplementedAppCallbackAlphaServer

@@ -35,6 +35,16 @@ func TestCronOnADayWithoutAMidnight(t *testing.T) {
 	}
 }
 
+func TestNightlyCronTicksOnceWhenTheClocksChange(t *testing.T) {
+	schedule, err := parseCron("CRON_TZ=Europe/Berlin 30 2 * * *")
+	require.NoError(t, err)
+	tick := time.Date(2026, time.December, 31, 12, 0, 0, 0, time.UTC)
+	for day := range 365 {
+		tick = schedule.Next(tick)
+		require.Equal(t, day+1, tick.YearDay())
+	}
+}
+
 func TestAFailedCronEventIsDropped(t *testing.T) {
 	ctx, tracer, finish := spantest.Start(t, false)
 	var log lockedbuffer.Buffer
