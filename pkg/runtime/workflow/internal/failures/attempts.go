@@ -28,7 +28,11 @@ const (
 // the activity once the code waits for it.
 var heldUntil = time.Date(2200, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// Attempt is the current or the next attempt of an activity that has failed before, or that a manual retry has held.
+// batchHeldUntil is the Due of an activity that is HeldWithBatch, and overAt that of one that is Over. A sidecar that does not
+// know them takes them for long pauses, which a retry ends.
+var batchHeldUntil, overAt = heldUntil.AddDate(1, 0, 0), heldUntil.AddDate(2, 0, 0)
+
+// Attempt is the current or the next attempt of an activity that has failed before, is held, or is over.
 type Attempt struct {
 	// Failed counts the earlier attempts, and so identifies this one. Exempt of them came before the last manual retry, and
 	// do not count for maxAttempts.
@@ -43,8 +47,11 @@ type Attempt struct {
 // Paused reports whether the attempt waits for its time.
 func (a Attempt) Paused() bool { return !a.Due.IsZero() }
 
-// Held reports whether the pause has no time limit, because the code did not wait for the activity at a manual retry.
-func (a Attempt) Held() bool { return a.Due.Equal(heldUntil) }
+// Held reports whether the pause has no time limit, because the code does not wait for the activity.
+func (a Attempt) Held() bool { return a.Due.Equal(heldUntil) || a.HeldWithBatch() }
+
+// HeldWithBatch reports whether the attempt is Held because the code has left a whole batch at once, and not this call alone.
+func (a Attempt) HeldWithBatch() bool { return a.Due.Equal(batchHeldUntil) }
 
 // Postponed reports whether the pause ends once the code waits for the activity. That is so for a hold, and for the limited
 // pause that the retry of an older sidecar has set. Any other pause follows a failure since the last retry.
@@ -52,9 +59,23 @@ func (a Attempt) Postponed() bool { return a.Held() || a.Paused() && a.Exempt ==
 
 // Hold returns the attempt as a held one.
 func (a Attempt) Hold() Attempt {
-	a.Due = heldUntil
+	if !a.Held() {
+		a.Due = heldUntil
+	}
 	return a
 }
+
+// HoldWithBatch returns the attempt as one that is HeldWithBatch.
+func (a Attempt) HoldWithBatch() Attempt {
+	a.Due = batchHeldUntil
+	return a
+}
+
+// Over reports whether an activity of a completed instance gets no further attempt, although the history lacks its result.
+func (a Attempt) Over() bool { return a.Due.Equal(overAt) }
+
+// End returns the attempt as one that is Over.
+func (a Attempt) End() Attempt { return Attempt{Failed: a.Failed, Exempt: a.Failed, Due: overAt} }
 
 // Start returns the attempt without its pause or hold.
 func (a Attempt) Start() Attempt {

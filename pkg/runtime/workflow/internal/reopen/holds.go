@@ -7,11 +7,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// A retry cannot tell a call that the code has dropped from one to which it will come back. So it holds both, and each later
+// No replay can tell a call that the code has dropped from one to which it will come back. So both are held, and each later
 // turn tests whether the code has come to wait for a held activity.
 
 const (
-	// maxTested limits the calls of the last turn that a retry tests one by one. It takes more for a fan-out.
+	// maxTested limits the calls of the last turn, or with one name, that are tested one by one. More are a fan-out or a batch.
 	maxTested = 16
 	// maxTurnReplays limits the replays with which one turn searches the held activities. It finds one among 10,000.
 	maxTurnReplays = 64
@@ -53,7 +53,15 @@ func (p *probe) holds(c call) (bool, error) {
 	if stillRuns || isFanOut || isNamed {
 		return false, nil
 	}
-	if waits, err := p.waitsFor(c); err != nil || waits {
+	b, err := p.batchOf(c)
+	if err != nil {
+		return false, err
+	}
+	p.withBatch[c.Begun] = p.isJudgedWithBatch(c, b)
+	if p.exceedsReplays(c, b) && p.canHold(c) {
+		return true, nil // The next turns start it if the code waits for it.
+	}
+	if waits, err := p.waitsForCall(c, b); err != nil || waits {
 		return false, cmp.Or(err, refusal)
 	}
 	isLeft := hasGoneOn
@@ -63,12 +71,12 @@ func (p *probe) holds(c call) (bool, error) {
 	if needsWait || isLeft {
 		return true, nil
 	}
-	if waited, err := p.hasWaitedFor(c); err != nil || waited {
+	if waited, err := p.hasWaitedForCall(c, b); err != nil || waited {
 		return waited, err
 	}
 	// The call runs in the background, unless its retry policy hides a wait. If the end of the instance has stopped it, a
 	// compensation may also have undone it in advance.
-	alone, err := p.failing(c)
+	alone, err := p.failingCall(c, b)
 	hidesWait := hasGoneOn && alone.blindPauses > p.idle.blindPauses
 	mayBeUndone := p.progress.Ended != nil && p.compensatesSince(c.beganAt)
 	if hidesWait || mayBeUndone {
@@ -93,7 +101,7 @@ func (p *probe) checkPause(c call) error {
 }
 
 // Awaited returns the IDs of the held activities for which the code of a running instance waits, once it has the events of
-// its inbox. The error is that of Instance.Replay. It takes at most four replays if the code waits for none.
+// its inbox. The error is that of Instance.Replay. It takes at most six replays if the code waits for none.
 func Awaited(in Instance) ([]int32, error) {
 	if !in.Attempts.HasPostponed() {
 		return nil, nil
@@ -109,6 +117,12 @@ func (t *timeline) awaited(held ...call) (ids []int32, _ error) {
 	}
 	t.replays = 0
 	p, err := t.probeWithout(nil)
+	if err != nil {
+		return nil, err
+	}
+	if ids, err = p.awaitedBatch(held); err != nil || len(ids) > 0 {
+		return ids, err // Their results cause the turn that finds others.
+	}
 	// A group for which the code waits is halved. If the replays run out, the results of those that were found cause the next turn.
 	for groups := [][]call{held}; err == nil && len(groups) > 0 && t.replays+replaysPerTest <= maxTurnReplays; {
 		group := groups[0]
@@ -124,6 +138,26 @@ func (t *timeline) awaited(held ...call) (ids []int32, _ error) {
 	return ids, err
 }
 
+// awaitedBatch returns the IDs of the held calls that the code has left as one batch, if it has come back to that batch.
+func (p *probe) awaitedBatch(held []call) (ids []int32, _ error) {
+	together := slices.DeleteFunc(slices.Clone(held), func(c call) bool { return !p.Attempts[c.Begun.GetEventId()].HeldWithBatch() })
+	if len(together) == 0 {
+		return nil, nil
+	}
+	name := together[len(together)-1].Name()
+	together = slices.DeleteFunc(together, func(c call) bool { return c.Name() != name })
+	if len(together) <= maxTested {
+		return nil, nil
+	}
+	if waits, err := p.waitsForSamples(together); err != nil || !waits {
+		return nil, err
+	}
+	for _, c := range together {
+		ids = append(ids, c.Begun.GetEventId())
+	}
+	return ids, nil
+}
+
 // planRunning returns the plan for an instance without an uncaught error. Open has its children and its paused or held
 // activities, or only the child that has sent the request.
 func planRunning(in Instance, req Request) (plan Plan) {
@@ -132,6 +166,7 @@ func planRunning(in Instance, req Request) (plan Plan) {
 		plan.fansOut = len(t.open) > 0 && t.open[0].beganAt < t.failed[i].endedAt
 	}
 	awaited, _ := Awaited(in) // Without a worker, there is no evidence of a wait.
+	unwanted := t.unwantedPauses()
 	for _, c := range t.open {
 		id := c.Begun.GetEventId()
 		switch {
@@ -144,9 +179,30 @@ func planRunning(in Instance, req Request) (plan Plan) {
 			}
 			plan.Open = append(plan.Open, c.Step)
 		case in.Attempts[id].Paused():
-			c.Held = in.Attempts[id].Postponed() && c.Name() != req.Start && !slices.Contains(awaited, id)
+			staysHeld := in.Attempts[id].Postponed() && !slices.Contains(awaited, id)
+			c.Held = (staysHeld || unwanted[id]) && c.Name() != req.Start
 			plan.Open = append(plan.Open, c.Step)
 		}
 	}
 	return plan
+}
+
+// unwantedPauses returns the IDs of the activities whose pauses a retry must not end, because the code may have stopped
+// waiting for them.
+func (t *timeline) unwantedPauses() map[int32]bool {
+	var paused []int32
+	for id, a := range t.Attempts {
+		if a.Paused() && !a.Postponed() {
+			paused = append(paused, id)
+		}
+	}
+	v, err := Left(t.Instance, paused)
+	if err != nil {
+		v.Untested = paused
+	}
+	unwanted := make(map[int32]bool)
+	for _, id := range slices.Concat(v.Alone, v.WithBatch, v.Untested) {
+		unwanted[id] = true
+	}
+	return unwanted
 }

@@ -269,7 +269,7 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 		case s.Held:
 			o.done.Held = withNames(o.done.Held, s.Name())
 			if o.state.hasError {
-				c.Attempts[id] = attempt.Hold()
+				c.Attempts[id] = s.hold(attempt)
 			}
 		case s.Failure != nil || attempt.Paused():
 			o.done.Activities = withNames(o.done.Activities, s.Name())

@@ -2,7 +2,8 @@
 //
 // A retry turns a failed step into a slow step: it removes the failure from the history, and the new result is appended
 // later. All other events keep their order, so each step keeps its number. That is safe only if the workflow has not acted on
-// the failure. An activity for which the code does not wait is held until it does, see holds.go.
+// the failure. An activity for which the code does not wait is held until it does, see holds.go. A running
+// instance holds its activities by the same rule, see left.go.
 package reopen
 
 import (
@@ -65,6 +66,16 @@ type Step struct {
 	Begun, Failure *protos.HistoryEvent
 	// Held marks a step for which the code does not wait. Such an activity starts once the code does, and such a child is not continued.
 	Held bool
+	// withBatch says that the verdict is that of the step's whole batch.
+	withBatch bool
+}
+
+// hold returns an attempt of a Held step as a held one.
+func (s Step) hold(a failures.Attempt) failures.Attempt {
+	if s.withBatch && !a.Held() {
+		return a.HoldWithBatch()
+	}
+	return a.Hold()
 }
 
 // Name returns the name of the activity or of the child's workflow.
@@ -105,7 +116,7 @@ func UncaughtError(p workflowhistory.Progress) *protos.TaskFailureDetails {
 }
 
 // Decide returns the plan for an instance. The error is a *Refusal, ErrNeedsReplay, or that of Instance.Replay. A plain
-// sequence needs no replay, and a plain fan-out at most two for each of maxTested steps.
+// sequence needs no replay, a plain fan-out at most two for each of maxTested steps, and a larger batch only a few.
 func Decide(in Instance) (Plan, error) {
 	t := newTimeline(in)
 	if t.fatal == nil {
@@ -134,12 +145,14 @@ func (t *timeline) planWithout(removed []call) Plan {
 	p := Plan{Ahead: t.ahead, compensates: t.compensatesSince(0)}
 	for _, s := range t.open {
 		s.Held = t.held[s.Begun]
+		s.withBatch = t.withBatch[s.Begun]
 		if !t.isPause(s.Begun) {
 			p.Open = append(p.Open, s.Step)
 		}
 	}
 	for _, s := range removed {
 		s.Held = t.held[s.Begun]
+		s.withBatch = t.withBatch[s.Begun]
 		p.Failed = append(p.Failed, s.Step)
 	}
 	p.History, p.Inbox = t.without(removed)

@@ -38,10 +38,12 @@ type timeline struct {
 	quoted int
 	// fence is the last failure that has caused a step. It stays, and so do those before it.
 	fence int
-	// held has Step.Held of the calls, by Step.Begun.
-	held map[*event]bool
+	// held and withBatch have those fields of the calls' steps, by Step.Begun.
+	held, withBatch map[*event]bool
 	// ahead says that reopenWindow has moved the fence back.
 	ahead bool
+	// firstInput is where the search for an earlier wait begins at the earliest.
+	firstInput int
 	// replays counts the calls of Replay.
 	replays int
 }
@@ -62,7 +64,10 @@ func turnAt(now time.Time) *event {
 }
 
 func newTimeline(in Instance) *timeline {
-	t := &timeline{Instance: in, progress: workflowhistory.ProgressOf(in.History), answers: make(map[*event]bool), held: make(map[*event]bool)}
+	t := &timeline{
+		Instance: in, progress: workflowhistory.ProgressOf(in.History),
+		answers: make(map[*event]bool), held: make(map[*event]bool), withBatch: make(map[*event]bool),
+	}
 	t.fatal = UncaughtError(t.progress)
 	add := func(e *event) {
 		// The timeout of a wait that an event has answered decides nothing.

@@ -29,6 +29,8 @@ type probe struct {
 	allFailed *outcome
 	// earlier has the probes for the first events of history and inbox, by the number of those.
 	earlier map[int]*probe
+	// batches has the results of batchOf, by name.
+	batches map[string]*batch
 }
 
 // probeWithout returns a probe for the open calls, and for some whose failures it removes.
@@ -101,14 +103,19 @@ func (p *probe) reacts(without, with outcome, calls []call) bool {
 	return with.ends || beginsSteps
 }
 
-// hasWaitedFor reports whether the code has waited for a call before some result or event. For example, it waits for a charge
-// until a deadline fires, but never for an invoice in the background. Of a fan-out or a loop, it tests only the first
-// maxTested results. It refuses after maxEarlierInputs tests.
-func (p *probe) hasWaitedFor(c call) (bool, error) {
+func anyInput(*event) bool { return true }
+
+// hasWaitedFor reports whether the code has waited for one of some calls before a result or an event that counts. For example,
+// it waits for a charge until a deadline fires, but never for an invoice in the background. Of a fan-out or a loop, it tests
+// only the first maxTested results. It refuses after maxEarlierInputs tests.
+func (p *probe) hasWaitedFor(calls []call, counts func(input *event) bool) (bool, error) {
 	events := slices.Concat(p.history, p.inbox)
+	first := slices.MinFunc(calls, func(a, b call) int { return a.beganAt - b.beganAt })
 	inputs, results := 0, make(map[string]int)
-	for at := slices.Index(events, c.Begun) + 1; at < len(events); at++ {
-		if _, _, isResult := dedup.Of(events[at]); !isResult && events[at].GetEventRaised() == nil {
+	for at := max(slices.Index(events, first.Begun)+1, p.firstInput); at < len(events); at++ {
+		_, _, isResult := dedup.Of(events[at])
+		isInput := isResult || events[at].GetEventRaised() != nil
+		if !isInput || !counts(events[at]) {
 			continue
 		}
 		name := Step{Begun: p.stepOf(events[at])}.Name()
@@ -118,24 +125,32 @@ func (p *probe) hasWaitedFor(c call) (bool, error) {
 		}
 		inputs++
 		if inputs > maxEarlierInputs {
-			return false, p.undecidable(c)
+			return false, p.undecidable(first)
 		}
 		before, err := p.probeAfter(events[:at])
 		if err != nil {
 			return false, err
 		}
-		if waits, err := before.waitsFor(c); err != nil || waits {
+		if waits, err := before.waitsFor(before.begun(calls)...); err != nil || waits {
 			return waits, err
 		}
 	}
 	return false, nil
 }
 
+// begun returns those of some calls whose last attempts have begun.
+func (t *timeline) begun(calls []call) []call {
+	return slices.DeleteFunc(slices.Clone(calls), func(c call) bool {
+		_, exists := t.steps.Get(c.Begun.GetEventId())
+		return !exists
+	})
+}
+
 // probeAfter returns the probe for the first of the events, at a time when no later timer had fired.
 func (p *probe) probeAfter(first []*event) (_ *probe, err error) {
 	before := p.earlier[len(first)]
 	if before == nil {
-		t := newTimeline(Instance{History: first, Now: p.Now, Replay: p.Replay})
+		t := newTimeline(Instance{History: first, Now: p.Now, Replay: p.replay})
 		t.fatal = nil // The events may have a stall that is over.
 		before = &probe{timeline: t, history: first, calls: t.open}
 		before.idle, err = before.failing()
@@ -153,11 +168,19 @@ func (t *timeline) withoutRejected() (*timeline, error) {
 	in.Inbox = slices.Clone(t.Inbox)
 	in.Attempts = make(failures.Attempts)
 	maps.Copy(in.Attempts, t.Attempts)
-	for _, e := range t.events[t.recorded:] {
+	late := slices.DeleteFunc(slices.Clone(t.events[t.recorded:]), func(e *event) bool {
 		kind, id, isResult := dedup.Of(e)
-		if step, _ := t.steps.Get(id); !isResult || kind == dedup.KindTimer || step.At >= t.fence || len(removed) == 0 {
-			continue
+		step, _ := t.steps.Get(id)
+		return !isResult || kind == dedup.KindTimer || step.At >= t.fence || len(removed) == 0
+	})
+	if len(late) > maxTested {
+		// Most SDKs reject none, which one replay shows.
+		if together, err := t.try(history, late); err != nil || !together.rejects {
+			return t, err
 		}
+	}
+	for _, e := range late {
+		_, id, _ := dedup.Of(e)
 		o, err := t.try(history, []*event{e})
 		if err != nil {
 			return nil, err

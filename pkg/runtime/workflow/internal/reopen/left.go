@@ -1,0 +1,190 @@
+package reopen
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+)
+
+// No attempt begins once the code has stopped waiting for its activity. A running instance follows the rule of a retry for
+// that: it holds an open activity for which the code has waited earlier, and does not wait any more.
+
+// errOtherCode says that replays show nothing, as with the old version of a workflow during a rollout.
+var errOtherCode = errors.New("the workflow's code ends on a history after which it has waited before")
+
+// Verdict divides some open activities, by their IDs. The code waits for those that it does not name, or has never done so.
+type Verdict struct {
+	// Alone and WithBatch have those for which the code has stopped waiting.
+	Alone, WithBatch []int32
+	// Untested has those for which the replays have run out.
+	Untested []int32
+}
+
+// Holds returns the attempts of the activities that the code has left, as held ones.
+func (v Verdict) Holds(current failures.Attempts) failures.Attempts {
+	if len(v.Alone)+len(v.WithBatch) == 0 {
+		return nil
+	}
+	held := make(failures.Attempts)
+	for _, id := range v.Alone {
+		held[id] = current[id].Hold()
+	}
+	for _, id := range v.WithBatch {
+		held[id] = current[id].HoldWithBatch()
+	}
+	return held
+}
+
+// Left judges some open activities of a running instance, with the events of its inbox. The error is that of Instance.Replay,
+// or says that the code does not fit the history. It takes no replay for an activity after which the history has not moved on.
+func Left(in Instance, ids []int32) (Verdict, error) {
+	t := newTimeline(in)
+	calls := t.openActivities(ids)
+	lastRival := t.lastRival()
+	calls = slices.DeleteFunc(calls, func(c call) bool { return !t.isPassed(c) && lastRival < c.beganAt })
+	if len(calls) == 0 {
+		return Verdict{}, nil
+	}
+	p, err := t.probeRunning()
+	if err != nil {
+		return Verdict{}, err
+	}
+	if p.idle.ends && len(p.inbox) == 0 {
+		return Verdict{}, errOtherCode
+	}
+	return p.left(calls)
+}
+
+// LeftInTurn is Left for a turn with a response, whose events are the inbox. Unless the turn ends the execution, it looks only
+// for the waits that its failures have ended, or the signals since the last step. It looks at all only if the code has acted.
+// So neither the successes of a fan-out nor the timers of finished races take a replay.
+func LeftInTurn(in Instance, response *protos.WorkflowResponse, ids []int32) (Verdict, error) {
+	var ends, beginsStep bool
+	for _, a := range response.GetActions() {
+		end := a.GetCompleteWorkflow()
+		if end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED {
+			return Verdict{}, nil // A retry decides about the activities of a failed instance.
+		}
+		ends = ends || end != nil
+		beginsStep = beginsStep || a.GetCreateTimer() == nil
+	}
+	sinceStep := afterLastStep(in.History)
+	hasSignal := slices.ContainsFunc(in.Inbox, isEventOrFiring) || slices.ContainsFunc(in.History[sinceStep:], isEventOrFiring)
+	hasRival := hasSignal || beginsStep && slices.ContainsFunc(in.Inbox, failures.Is)
+	if len(response.GetActions()) == 0 || !ends && !hasRival {
+		return Verdict{}, nil
+	}
+	in.WithoutDueTimers = true
+	t := newTimeline(in)
+	calls := t.openActivities(ids)
+	if len(calls) == 0 || !ends && t.lastRival() < sinceStep {
+		return Verdict{}, nil
+	}
+	if !ends {
+		t.firstInput = sinceStep
+	}
+	return t.leftIfWaited(calls, ends)
+}
+
+func isEventOrFiring(e *event) bool { return e.GetEventRaised() != nil || e.GetTimerFired() != nil }
+
+// afterLastStep returns the position after the last event that begins a step, or 0.
+func afterLastStep(history []*event) int {
+	for at, e := range slices.Backward(history) {
+		if begins(e) {
+			return at + 1
+		}
+	}
+	return 0
+}
+
+// leftIfWaited first tests all calls together, because most turns find only activities that run in the background.
+func (t *timeline) leftIfWaited(calls []call, ends bool) (Verdict, error) {
+	p, err := t.probeRunning()
+	if err != nil {
+		return Verdict{}, err
+	}
+	if p.idle.ends != ends {
+		return Verdict{}, errOtherCode
+	}
+	waited, err := p.hasWaitedFor(calls, anyInput)
+	if !waited {
+		return Verdict{}, withoutRefusal(err)
+	}
+	return p.left(calls)
+}
+
+func (t *timeline) probeRunning() (*probe, error) {
+	t.fatal = nil // A turn may end a stall.
+	return t.probeWithout(nil)
+}
+
+// openActivities returns the open calls with some IDs.
+func (t *timeline) openActivities(ids []int32) []call {
+	ids = slices.Sorted(slices.Values(ids))
+	return slices.DeleteFunc(slices.Clone(t.open), func(c call) bool {
+		_, isNamed := slices.BinarySearch(ids, c.Begun.GetEventId())
+		return !isNamed || !c.isActivity()
+	})
+}
+
+// lastRival returns the position of the last signal or failure, or -1. Some SDKs record no wait for an event, so the code may
+// have gone on after it without a step.
+func (t *timeline) lastRival() int {
+	if len(t.dueTimers()) > 0 {
+		return len(t.events)
+	}
+	for at, e := range slices.Backward(t.events) {
+		if t.isSignal(e) || failures.Is(e) {
+			return at
+		}
+	}
+	return -1
+}
+
+// left judges at least the first of some calls.
+func (p *probe) left(calls []call) (v Verdict, _ error) {
+	for i, c := range calls {
+		b, err := p.batchOf(c)
+		if err != nil {
+			return Verdict{}, err
+		}
+		id := c.Begun.GetEventId()
+		if i > 0 && p.exceedsReplays(c, b) {
+			v.Untested = append(v.Untested, id)
+			continue
+		}
+		isLeft, err := p.hasLeft(c, b)
+		switch {
+		case err != nil:
+			return Verdict{}, err
+		case !isLeft:
+		case p.isJudgedWithBatch(c, b):
+			v.WithBatch = append(v.WithBatch, id)
+		default:
+			v.Alone = append(v.Alone, id)
+		}
+	}
+	return v, nil
+}
+
+// hasLeft reports whether the code has stopped waiting for an open call with a batch, which may be nil.
+func (p *probe) hasLeft(c call, b *batch) (bool, error) {
+	if waits, err := p.waitsForCall(c, b); err != nil || waits {
+		return false, err
+	}
+	waited, err := p.hasWaitedForCall(c, b)
+	return waited, withoutRefusal(err)
+}
+
+// withoutRefusal drops the error of a search for a wait that has reached its limit. A call that outlasts so many inputs without
+// a wait runs in the background, and a hold would keep it from ever running.
+func withoutRefusal(err error) error {
+	if errors.As(err, new(*Refusal)) {
+		return nil
+	}
+	return err
+}
