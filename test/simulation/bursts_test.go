@@ -83,6 +83,8 @@ func simulateBurst(h *history, d *dice, directory string) error {
 		indexed: d.chance(65), streams: pick(d, 1, 3), latency: time.Millisecond, connections: pick(d, storeWorkers, 2*storeWorkers),
 		declaresPool: d.chance(75),
 	}
+	// Only an activity with an entry may run again. The pause is so long that a failure which uses up an attempt shows.
+	s.workflow["activityRetries"] = []any{map[string]any{"maxAttempts": 2, "interval": "1h"}}
 	if !s.declaresPool { // Timeouts in the server excuse no handler, so all get retries, as jobs do by default.
 		s.workflow["activityRetries"] = []any{map[string]any{"maxAttempts": 4}}
 		s.eventRetries = 3

@@ -44,11 +44,14 @@ func TestOnlyAFailureAfterARefusalIsRepeated(t *testing.T) {
 		refuses         bool
 		failures        int64
 		failure, result string
+		// entry is the name in the only entry of activityRetries.
+		entry string
 	}{
-		{true, 1, "save: status 429", "saved"},
-		{true, 5, "State operation failed. See InnerException for details.", "saved"},
-		{true, 6, "too many uploads", "too many uploads"},
-		{false, 1, "bank: status 429", "bank: status 429"},
+		{true, 1, "save: status 429", "saved", ""},
+		{true, 5, "State operation failed. See InnerException for details.", "saved", ""},
+		{true, 6, "too many uploads", "too many uploads", ""},
+		{false, 1, "bank: status 429", "bank: status 429", ""},
+		{true, 1, "save: status 429", "save: status 429", "another activity"},
 	} {
 		withCluster(t, func(t *testing.T, c *cluster) {
 			var o activity.Options
@@ -64,6 +67,7 @@ func TestOnlyAFailureAfterARefusalIsRepeated(t *testing.T) {
 				}
 				return &protos.ActivityResponse{FailureDetails: &protos.TaskFailureDetails{ErrorMessage: given.failure}}
 			})
+			o.Failures = func() failures.Policy { return failures.Policy{Retries: []resource.ActivityRetry{{Name: given.entry}}} }
 			r := activity.New(o)
 			defer r.Close()
 			r.Start(task("e", 0, false))
@@ -74,8 +78,9 @@ func TestOnlyAFailureAfterARefusalIsRepeated(t *testing.T) {
 
 func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 	for failure, retries := range map[*protos.TaskFailureDetails][]resource.ActivityRetry{
-		{ErrorMessage: "declined", ErrorType: "NonRetryableError"}: nil,
-		{ErrorMessage: "declined", IsNonRetriable: true}:           nil,
+		{ErrorMessage: "declined", ErrorType: "NonRetryableError"}: {{}},
+		{ErrorMessage: "declined", IsNonRetriable: true}:           {{}},
+		{ErrorMessage: "no entry allows a repetition"}:             nil,
 		{ErrorMessage: "declined", ErrorType: "Declined"}:          {{Except: []string{"Declined"}}},
 		{ErrorMessage: "declined"}:                                 {{MaxAttempts: new(1)}},
 		// The app reports the refusal, although its charge came before it.
@@ -108,7 +113,7 @@ func TestAnotherAppsOverloadObeysTheCallersSettings(t *testing.T) {
 		retries []resource.ActivityRetry
 		runs    int64
 	}{
-		"no setting":      {runs: 6},
+		"no setting":      {runs: 1},
 		"several retries": {[]resource.ActivityRetry{{MaxAttempts: new(3)}}, 6},
 		"one attempt":     {[]resource.ActivityRetry{{MaxAttempts: new(1)}}, 1},
 		"an exception":    {[]resource.ActivityRetry{{Except: []string{"declined"}}}, 1},

@@ -73,8 +73,8 @@ func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succe
 }
 
 // runObserved runs an activity on a worker, and records the sizes of its input and result in its pace. A failure that this
-// sidecar's overload may have caused becomes a temporary error, unless the user forbids a repetition. callerAllows says that
-// the settings of the workflow's app do not.
+// sidecar's overload may have caused becomes a temporary error if callerAllows, which says that the workflow's app has an entry
+// of activityRetries for the activity. Even one whose own request was refused may have charged a customer before that.
 func (e *executor) runObserved(ctx context.Context, appID string, callerAllows bool, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	p := e.paceOf(req.GetName())
 	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))

@@ -45,7 +45,7 @@ const (
 	// withdrawHeader makes findMethod also decline the task if that waits for a slot. With it, executeMethod only joins a
 	// run, and declines a task that has none. Older sidecars ignore it.
 	withdrawHeader = "Dapr-Workflow-Withdraw"
-	// repeatableHeader says that the caller's activityRetries forbid no repetition of the task. Another app does not know
+	// repeatableHeader says that the caller's activityRetries allow any repetition of the task. Another app does not know
 	// those settings, so its overload repeats only such a task. Older sidecars neither send nor read it.
 	repeatableHeader = "Dapr-Workflow-Repeatable"
 )

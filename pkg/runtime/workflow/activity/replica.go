@@ -125,7 +125,7 @@ func (r *remoteReplica) execute(ctx context.Context, k key, t *Task, slotID stri
 	call := r.taskCall(k, executeMethod, body)
 	call.Request.Header.Set(slotHeader, slotID)
 	setKey(call, t.Key)
-	if !r.local.o.Failures().MayForbid(t.name()) {
+	if r.local.o.Failures().RepeatsAnyError(t.name()) {
 		call.Request.Header.Set(repeatableHeader, yes)
 	}
 	if onlyJoins {

@@ -149,7 +149,11 @@ func (e *executor) runInSlot(ctx context.Context, appID string, entry entrance, 
 	}
 	e.executing.Add(1)
 	defer e.executing.Add(-1)
-	res, err := e.runObserved(ctx, appID, appID == e.o.AppID || entry.repeatable, req)
+	repeatable := entry.repeatable
+	if appID == e.o.AppID {
+		repeatable = e.o.Failures().Covers(req.GetName())
+	}
+	res, err := e.runObserved(ctx, appID, repeatable, req)
 	entry.succeeded = err == nil && res.GetFailureDetails() == nil
 	return res, err
 }

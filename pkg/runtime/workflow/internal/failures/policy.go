@@ -85,10 +85,13 @@ func (p Policy) Forbids(activity string, failure *protos.TaskFailureDetails) boo
 	return failure.GetIsNonRetriable() || hasName(failure.GetErrorType(), "NonRetryable")
 }
 
-// MayForbid reports whether the entry of an activity says "do not retry" for any error.
-func (p Policy) MayForbid(activity string) bool {
+// Covers reports whether an activity has an entry, which is the user's word that it may run again after a failure.
+func (p Policy) Covers(activity string) bool { return p.retryOf(activity) != nil }
+
+// RepeatsAnyError reports whether an activity has an entry that says "do not retry" for no error.
+func (p Policy) RepeatsAnyError(activity string) bool {
 	r := p.retryOf(activity)
-	return r != nil && (p.MaxAttempts(activity) == 1 || len(r.Except) > 0)
+	return r != nil && p.MaxAttempts(activity) != 1 && len(r.Except) == 0
 }
 
 // Stalls reports whether an uncaught error stalls an instance of a workflow. events are the instance's events, oldest
