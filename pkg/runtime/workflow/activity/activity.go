@@ -134,8 +134,11 @@ type Options struct {
 	Reread func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error)
 	// Load has the memory limit of the sidecar, and paces the activities that pass Reserve. It may be nil.
 	Load *admission.Load
-	// Failures returns the settings of this app, which say what no overload may repeat. It must not block, and may be nil.
+	// Failures returns the settings of this app, which say what an overload may repeat. It must not block, and may be nil.
 	Failures func() failures.Policy
+	// Stopping reports whether the workers only finish their activities, and Ending whether the sidecar is about to end too.
+	// They must not block. Nil means false.
+	Stopping, Ending func() bool
 	// HoldTimeouts keeps activities from timing out until release is called, which must be idempotent. The Runner calls it
 	// for each result that may have to wait for memory. It must not block, and may be nil.
 	HoldTimeouts func() (release func())

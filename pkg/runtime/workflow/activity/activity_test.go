@@ -54,8 +54,6 @@ type cluster struct {
 	slots    semaphores.Set
 	calls    atomic.Int64
 	disowned atomic.Bool
-	// reportsFull makes the replicas report that activities wait for their only slot.
-	reportsFull atomic.Bool
 }
 
 // attempt is an activity in a worker. It ends with what is sent to end.

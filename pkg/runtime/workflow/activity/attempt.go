@@ -30,6 +30,10 @@ const (
 // errDoubt means that a task may be running on a replica that does not respond.
 var errDoubt = errors.New("a replica that may be running the activity does not respond")
 
+// errEnding keeps a sidecar that is about to end from beginning an activity in another app. If both apps stop, nobody would
+// record its result. It wraps ErrNoWorker, because it is no attempt.
+var errEnding = fmt.Errorf("%w, because the sidecar of the workflow is being stopped", workers.ErrNoWorker)
+
 // runUntilDelivered repeats a task until its result is delivered, it is no longer wanted, or it has to wait in a queue.
 // The first attempt goes to the offered slot, unless that is nil.
 func (d *dispatcher) runUntilDelivered(ctx context.Context, s *start, offered *slot) {
@@ -49,6 +53,7 @@ func (d *dispatcher) runUntilDelivered(ctx context.Context, s *start, offered *s
 		mustWait := errors.Is(err, errNoSlot) || errors.Is(err, placementclient.ErrNoHost)
 		switch {
 		case held != nil:
+			d.noteResult(s)
 			d.local.deliver(ctx, k, s.task.name(), held)
 		case errors.Is(err, errNoInput):
 			d.o.Log.Warn("a queued activity is dropped, because its workflow's history no longer has it, as after a restore",
@@ -62,12 +67,11 @@ func (d *dispatcher) runUntilDelivered(ctx context.Context, s *start, offered *s
 		}
 
 		d.mu.Lock()
-		over := err == nil || s.released || ctx.Err() != nil
+		over := err == nil || s.released || s.settled || ctx.Err() != nil
 		if !over && s.isDroppedAfter(err) {
 			d.reportDropped(s)
 			over = true
 		}
-		s.tries.atLimit = false
 		if over || mustWait {
 			s.tries.cancel()
 			s.tries.cancel = nil
@@ -84,6 +88,13 @@ func (d *dispatcher) runUntilDelivered(ctx context.Context, s *start, offered *s
 			return
 		}
 	}
+}
+
+// noteResult records that the current attempt at a task has a result, so that nothing needs to withdraw it.
+func (d *dispatcher) noteResult(s *start) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s.tries.hasResult = true
 }
 
 // actorOf returns the actor of a task, or a permanent error.
@@ -112,6 +123,10 @@ func (d *dispatcher) attempt(ctx context.Context, s *start, k key, offered *slot
 		if to, begun, err = d.locate(ctx, s, actor, offered); err != nil {
 			return nil, err
 		}
+	}
+	isOfOtherApp := d.queueKeyOf(s.task).appID != d.o.AppID
+	if isOfOtherApp && !begun && d.o.Ending() {
+		return nil, errEnding
 	}
 	onlyJoins := d.noteSent(s, to, begun)
 	if onlyJoins && !begun {
@@ -165,7 +180,6 @@ func (d *dispatcher) noteSent(s *start, to placementclient.Host, begun bool) (on
 	}
 	s.tries.replica = to
 	s.tries.sent = d.o.Clock.Now()
-	d.watchEnded(s)
 	if onlyJoins {
 		d.withdraw(s)
 	}

@@ -18,8 +18,6 @@ type dispatcher struct {
 	queues    map[queueKey]*queue
 	// inputBytes is the size of the inputs that waiting tasks keep.
 	inputBytes int64
-	// ended has the starts of ended executions that may be waiting. It is nil unless a goroutine reviews them.
-	ended map[*start]struct{}
 	// waiting counts the starts without a goroutine, by target app and activity name.
 	waiting map[queueKey]int
 	// running counts the starts with a goroutine.

@@ -25,7 +25,7 @@ func endExecution(r *activity.Runner, failed bool) *atomic.Int64 {
 	return dropped
 }
 
-func TestQueuedActivitiesEndWithTheirExecution(t *testing.T) {
+func TestOnlyAFailureDropsQueuedActivities(t *testing.T) {
 	for name, tc := range map[string]struct {
 		replica, app   string
 		hashed, perKey bool
@@ -44,7 +44,6 @@ func TestQueuedActivitiesEndWithTheirExecution(t *testing.T) {
 					owner := c.runners["a"]
 					c.limitTo(tc.replica)
 					c.change(func() { c.hashed = tc.hashed })
-					c.reportsFull.Store(!tc.perKey)
 					if tc.perKey {
 						c.change(func() { c.limit, c.perKey = 0, resource.KeyLimit{MaxConcurrent: 1} })
 					}
@@ -56,9 +55,13 @@ func TestQueuedActivitiesEndWithTheirExecution(t *testing.T) {
 					first := c.running(t)
 					owner.Start(task("next", 0, false))
 					dropped := endExecution(owner, failed)
-					time.Sleep(time.Millisecond)
-					assert.EqualValues(t, tc.tasks-1, dropped.Load())
-					assert.Equal(t, 2, c.finish(t, first)[tc.replica], "the running one, and that of the next execution")
+					time.Sleep(time.Second)
+					wantDropped := 0
+					if failed {
+						wantDropped = int(tc.tasks) - 1
+					}
+					assert.EqualValues(t, wantDropped, dropped.Load())
+					assert.Equal(t, int(tc.tasks)-wantDropped+1, c.finish(t, first)[tc.replica], "with that of the next execution")
 					assert.Zero(t, c.waiting())
 					c.assertIdle(t)
 				})
@@ -82,6 +85,45 @@ func TestOnlyAFailureDropsActivitiesThatNoLimitHoldsBack(t *testing.T) {
 			c.set("b", nil)
 			assert.Equal(t, attempts, c.waiting())
 			assert.EqualValues(t, 2-attempts, dropped.Load())
+		})
+	}
+}
+
+func TestOnlyContinueAsNewLimitsTheBacklogThatIsLeft(t *testing.T) {
+	for _, continued := range []bool{false, true} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			const tasks = 10_001
+			owner := c.runners["a"]
+			c.limitTo("a")
+			for id := range int32(tasks) {
+				owner.Start(task("e", id, false))
+			}
+			require.Len(t, c.running(t), 1)
+			var dropped atomic.Int64
+			owner.End("x::1", activity.Ending{
+				Includes: func(string) bool { return true }, Continued: continued,
+				Dropped: func(ids []int32) { dropped.Add(int64(len(ids))) },
+			})
+			time.Sleep(time.Millisecond)
+			assert.Equal(t, continued, dropped.Load() > 0)
+		})
+	}
+}
+
+func TestASettledActivityDoesNotBegin(t *testing.T) {
+	for _, hashed := range []bool{false, true} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			owner := c.runners["a"]
+			c.limitTo("b")
+			c.change(func() { c.hashed = hashed })
+			owner.Start(task("e", 0, false))
+			first := c.running(t)
+			waiting := task("e", 1, false)
+			owner.Start(waiting)
+			require.Empty(t, c.running(t))
+			owner.Settled("x::1", "e", waiting.Generation, 1)
+			require.Empty(t, c.running(t))
+			assert.Equal(t, 1, c.finish(t, first)["b"], "hashed: %t", hashed)
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -50,9 +51,7 @@ func (e *executor) eachUnfinished(visit func(k key, name string)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for k, known := range e.runs {
-		select {
-		case <-known.done:
-		default:
+		if !known.isFinished() {
 			visit(k, known.name)
 		}
 	}
@@ -63,9 +62,26 @@ func (e *executor) busy() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, known := range e.runs {
-		if known.users > known.copies {
+		if known.isInUse() {
 			return true
 		}
 	}
 	return false
+}
+
+// watch returns a function that reports whether any of the runs that match at the moment is still in use.
+func (e *executor) watch(matches func(*run) bool) (remains func() bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var watched []*run
+	for _, known := range e.runs {
+		if matches(known) {
+			watched = append(watched, known)
+		}
+	}
+	return func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return slices.ContainsFunc(watched, (*run).isInUse)
+	}
 }

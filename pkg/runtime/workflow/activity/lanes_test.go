@@ -29,13 +29,7 @@ func (c *cluster) limits(name string) []slots.Limit {
 }
 
 func (c *cluster) reports(context.Context, string) []slots.Report {
-	report := slots.Report{Shared: slots.Shared(c.settings())}
-	if c.reportsFull.Load() {
-		pay := slots.Task{Work: slots.Work{Name: "pay"}, Instance: "x::1"}
-		report.Running = []slots.Group{slots.GroupOf(pay, slots.Limit{})}
-		report.Waiting = []slots.Group{slots.GroupOf(pay, slots.Limit{Size: 1})}
-	}
-	return []slots.Report{report}
+	return []slots.Report{{Shared: slots.Shared(c.settings())}}
 }
 
 // startTenant starts instances whose IDs begin with their key.

@@ -55,7 +55,6 @@ func (t *Task) encode() ([]byte, error) {
 
 // enqueue makes a task wait for a slot, or for the end of a suspension. The caller holds mu, and the Runner is open.
 func (d *dispatcher) enqueue(s *start) {
-	d.watchEnded(s)
 	if s.group.suspended {
 		d.hold(s)
 		return

@@ -79,7 +79,21 @@ func (e *executor) deliver(ctx context.Context, k key, name string, finished *ru
 		e.leave(k, finished)
 		return
 	}
-	time.AfterFunc(linger, func() { e.leave(k, finished) })
+	e.leaveLater(k, finished, 0)
+}
+
+// leaveLater leaves a run after linger, and then frees its bytes of maxCopies. Meanwhile, the run delays no stop.
+func (e *executor) leaveLater(k key, finished *run, size int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	finished.copies++
+	time.AfterFunc(linger, func() {
+		e.mu.Lock()
+		e.copyBytes -= size
+		finished.copies--
+		e.mu.Unlock()
+		e.leave(k, finished)
+	})
 }
 
 // deliverOnce makes one attempt to deliver an activity's result. It waits for the budget of transfers first, because a
@@ -113,18 +127,11 @@ func (e *executor) keepCopy(k key, finished *run, size int) {
 	keeps := finished.result.GetTaskCompleted() != nil && e.copyBytes+size <= maxCopies
 	if keeps {
 		e.copyBytes += size
-		finished.copies++
 	}
 	e.mu.Unlock()
 	if !keeps {
 		e.leave(k, finished)
 		return
 	}
-	time.AfterFunc(linger, func() {
-		e.mu.Lock()
-		e.copyBytes -= size
-		finished.copies--
-		e.mu.Unlock()
-		e.leave(k, finished)
-	})
+	e.leaveLater(k, finished, size)
 }

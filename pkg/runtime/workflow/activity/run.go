@@ -16,7 +16,7 @@ var errWithdrawn = fmt.Errorf("%w: %w", errNoSlot, workers.ErrNoWorker)
 
 // run is a task that a worker of this sidecar runs, or whose result this sidecar has.
 type run struct {
-	// users counts the callers that have joined and not left, and copies those of them that are keepCopy. executor.mu protects both.
+	// users counts the callers that have joined and not left, and copies those of them that only linger. executor.mu protects both.
 	users, copies int
 	name          string
 	// stopWaiting cancels the task's waits for a slot and a worker. It is nil for a result that keep has added.
@@ -26,6 +26,18 @@ type run struct {
 	result *protos.HistoryEvent
 	err    error
 }
+
+func (r *run) isFinished() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// isInUse reports whether the task runs, or its instance may lack the result. The caller holds executor.mu.
+func (r *run) isInUse() bool { return r.users > r.copies }
 
 // join returns the run of a task, which the caller must leave, or nil.
 func (e *executor) join(k key) *run {

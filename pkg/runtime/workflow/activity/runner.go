@@ -59,6 +59,12 @@ func New(o Options) *Runner {
 	if o.Failures == nil {
 		o.Failures = func() failures.Policy { return failures.Policy{} }
 	}
+	if o.Stopping == nil {
+		o.Stopping = func() bool { return false }
+	}
+	if o.Ending == nil {
+		o.Ending = func() bool { return false }
+	}
 	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	transferBytes := o.Load.Share(memory.ActivityResults)
 	life, stop := context.WithCancel(context.Background())
@@ -85,8 +91,8 @@ func (r *Runner) Close() {
 // An activity that can never run, because it is denied or too large, gets a TaskFailed.
 func (r *Runner) Start(t Task) { r.dispatcher.add(t) }
 
-// Settled says that an instance has the result of a task. If the task is queued or held, the result comes from a run
-// which a former owner has started, and the task does not run again.
+// Settled says that an instance has the result of a task, or does not want one. The task does not begin or run again, until
+// Start names it. If a worker has it, its result is still delivered.
 func (r *Runner) Settled(instanceID, executionID string, generation uint64, taskID int32) {
 	r.dispatcher.settled(instanceID, executionID, generation, taskID)
 }
@@ -97,8 +103,7 @@ func (r *Runner) SetSuspended(instanceID string, suspended bool) {
 	r.dispatcher.setSuspended(instanceID, suspended)
 }
 
-// End drops the activities of ended executions that a limit holds back, now or later. Their other activities still run.
-// End does not wait.
+// End says that some executions have ended, and drops their queued activities after a failure. It does not wait.
 func (r *Runner) End(instanceID string, e Ending) { r.dispatcher.end(instanceID, e) }
 
 // Moved says that this sidecar no longer owns some instances. Their activities are not started or repeated from here,
@@ -151,6 +156,17 @@ func (r *Runner) Probe(ctx context.Context, _ testhooks.Probe, s *testhooks.Stat
 
 // Busy reports whether this sidecar runs an activity, or has a result that its instance may not have yet.
 func (r *Runner) Busy() bool { return r.executor.busy() }
+
+// Running returns a function that reports whether any activity that runs at the moment still lacks its recorded result. That
+// covers the runs of this sidecar, and the activities that other apps run for its instances.
+func (r *Runner) Running() (remains func() bool) {
+	here := r.executor.watch(func(*run) bool { return true })
+	elsewhere := r.dispatcher.watchOtherApps()
+	return func() bool { return here() || elsewhere() }
+}
+
+// Results returns a function that reports whether any result that this sidecar has at the moment is still not recorded.
+func (r *Runner) Results() (remains func() bool) { return r.executor.watch((*run).isFinished) }
 
 // Turn implements host.Handler for the calls of other sidecars.
 func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {

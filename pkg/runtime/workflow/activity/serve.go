@@ -84,7 +84,12 @@ func (e *executor) serveExecute(ctx context.Context, c *host.Call) (*app.Respons
 		return nil, ctx.Err()
 	}
 	data, err := proto.Marshal(finished.result)
-	e.keepCopy(k, finished, len(data))
+	if e.o.Stopping() {
+		// The owner may be stopping too, and no copy outlives this sidecar. So it sees to the commit itself.
+		e.deliverInBackground(k, event.GetTaskScheduled().GetName(), finished)
+	} else {
+		e.keepCopy(k, finished, len(data))
+	}
 	return &app.Response{Status: http.StatusOK, Data: data}, err
 }
 

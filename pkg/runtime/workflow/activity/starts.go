@@ -44,6 +44,8 @@ type start struct {
 	recovered bool
 	// released is set while the sidecar does not own the instance, and forgotten once the start has left its group.
 	released, forgotten bool
+	// settled says that the instance needs no result, so that the current attempt is the last.
+	settled bool
 	// held says that the start is in group.held.
 	held bool
 	// inputBytes is the size of a waiting task's input. It counts for dispatcher.inputBytes, unless lacksInput says that
@@ -77,10 +79,8 @@ type tries struct {
 	err      error
 	// firstFailure is the time of the first of the failures.
 	firstFailure time.Time
-	// atLimit says that the current attempt is withdrawn, because its execution has ended and its activity is at a limit.
-	atLimit bool
-	// reviews counts the times that reviewEnded has found no such limit.
-	reviews int
+	// hasResult says that the current attempt has ended with a result, which the goroutine delivers.
+	hasResult bool
 	// rereadInSlot says that an attempt with a reservation has had to read the input first.
 	rereadInSlot bool
 
@@ -137,8 +137,8 @@ func (d *dispatcher) add(t Task) {
 	i, found := slices.BinarySearchFunc(g.starts, k, (*start).compare)
 	if found {
 		g.starts[i].released = false
+		g.starts[i].settled = false
 		g.starts[i].end = nil // A restore of the store can undo an end.
-		delete(d.ended, g.starts[i])
 		return
 	}
 	t.Key = boundedKey(t.Key)
@@ -252,7 +252,6 @@ func (d *dispatcher) giveUp(s *start) {
 	s.forgotten = true
 	d.countDrained(s)
 	d.uncountInput(s)
-	delete(d.ended, s)
 	if s.held {
 		d.countWaiting(s, -1)
 	}
@@ -328,9 +327,37 @@ func (d *dispatcher) settled(instanceID, executionID string, generation uint64, 
 	from, _ := slices.BinarySearchFunc(g.starts, key{d.o.AppID, instanceID, executionID, generation, taskID, 0}, (*start).compare)
 	to, _ := slices.BinarySearchFunc(g.starts, key{d.o.AppID, instanceID, executionID, generation, taskID, math.MaxInt32}, (*start).compare)
 	for i := to - 1; i >= from; i-- {
-		if s := g.starts[i]; !s.hasGoroutine() {
+		s := g.starts[i]
+		if !s.hasGoroutine() {
 			d.forget(s)
+			continue
 		}
+		isWithdrawn := s.mustNotStart()
+		s.settled = true
+		if s.mayWaitAtReplica() && !isWithdrawn {
+			d.withdraw(s)
+		}
+	}
+}
+
+// watchOtherApps returns a function that reports whether any task that another app has at the moment is still there, or is
+// being delivered.
+func (d *dispatcher) watchOtherApps() (remains func() bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	isSent := func(s *start) bool { return !s.forgotten && s.hasGoroutine() && !s.tries.sent.IsZero() }
+	var watched []*start
+	for _, g := range d.instances {
+		for _, s := range g.starts {
+			if isSent(s) && d.targetOf(s).appID != d.o.AppID {
+				watched = append(watched, s)
+			}
+		}
+	}
+	return func() bool {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return slices.ContainsFunc(watched, isSent)
 	}
 }
 

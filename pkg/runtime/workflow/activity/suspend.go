@@ -42,7 +42,14 @@ func (d *dispatcher) suspendGroup(g *group, suspended bool) {
 // mustNotStart reports whether the current attempt at a task may only go on if a worker has it. The next owner may not
 // know the tasks of an ended execution, so a move does not stop those. The caller holds mu.
 func (s *start) mustNotStart() bool {
-	return s.group.suspended || s.tries.atLimit || s.released && s.end == nil
+	hasFailed := s.end != nil && s.end.withdraws
+	hasMoved := s.released && s.end == nil
+	return s.group.suspended || s.settled || hasFailed || hasMoved
+}
+
+// mayWaitAtReplica reports whether the current attempt at a task was sent, and has no result yet. The caller holds mu.
+func (s *start) mayWaitAtReplica() bool {
+	return s.hasGoroutine() && !s.tries.sent.IsZero() && !s.tries.hasResult
 }
 
 // withdraw makes the current attempt at a task end with errNoSlot, unless a worker has the task. It does not cancel the

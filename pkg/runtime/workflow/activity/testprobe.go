@@ -25,8 +25,9 @@ func (d *dispatcher) probe(ctx context.Context, s *testhooks.Status) {
 			if start.held && g.suspended {
 				continue
 			}
-			// A task of an ended execution is about to be dropped, so the clock must not jump to its turn.
-			if l := d.laneOf(start); l != nil && start.end == nil && d.probeLane(l, atRate[l.queue], s) {
+			// A task of a failed instance is about to be dropped, so the clock must not jump to its turn.
+			hasFailed := start.end != nil && start.end.Failed
+			if l := d.laneOf(start); l != nil && !hasFailed && d.probeLane(l, atRate[l.queue], s) {
 				continue
 			}
 			what := fmt.Sprintf(runs, d.targetOf(start).name, id)

@@ -50,8 +50,3 @@ func WaitsForRate(name string, reports []Report) bool {
 		return slices.ContainsFunc(r.Waiting, func(g Group) bool { return g.Limit.Period > 0 && g.Limit.covers(Work{Name: name}) })
 	})
 }
-
-// AtLimit reports whether an activity waits at some replica for its rate, or for a limit that running tasks fill.
-func AtLimit(name string, reports []Report) bool {
-	return WaitsForRate(name, reports) || CauseOf(Group{Task: Task{Work: Work{Name: name}}}, reports, AnyReplica).full()
-}
