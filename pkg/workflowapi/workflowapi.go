@@ -282,7 +282,7 @@ type Attempt struct {
 	LastFailed    time.Time `json:"lastFailed,omitzero"`
 	// Next is when the attempt is due. It is zero once the attempt has been sent, and while it is held.
 	Next time.Time `json:"next,omitzero"`
-	// Postponed says that the workflow did not wait for the activity at the last retry. The attempt is sent once it does, or by
+	// Postponed says that the activity is held, because the workflow does not wait for it. The attempt is sent once it does, or by
 	// Retry with Start. Next is then zero, unless an older sidecar has made that retry.
 	Postponed bool `json:"postponed,omitempty"`
 }

@@ -61,7 +61,7 @@ func (b *Block) attemptsOf(instance *record.Instance) map[int32]workflowapi.Atte
 	for _, e := range instance.History {
 		a := stored[e.GetEventId()]
 		isFirstRun := a.Failed == 0 && !a.Held()
-		if isFirstRun || e.GetTaskScheduled() == nil {
+		if isFirstRun || a.Over() || e.GetTaskScheduled() == nil {
 			continue
 		}
 		shown := workflowapi.Attempt{

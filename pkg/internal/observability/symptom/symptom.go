@@ -64,7 +64,7 @@ const (
 	Crash Kind = "crash"
 	// Hang is an activity that has been running for much longer than its recent predecessors.
 	Hang Kind = "hang"
-	// Held stands for the running instances of the workflow with the Name in which a retry has held an activity for long.
+	// Held stands for the running instances of the workflow with the Name that have held an activity for long.
 	Held Kind = "held"
 	// Queue stands for the activities or the turns with a Name that wait for a concurrency limit whose slots do not become
 	// free. Its Reason is "activity" or "workflow".

@@ -88,6 +88,11 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		}
 		awaited = d.savesLate() && raised.IsNeededLate(result) && !d.hasWaitingResult(id) && in.verifyResult(r, result) == nil
 	}
+	if !awaited && kind == dedup.KindTask && d.index.Ended != nil {
+		if isUnsaved := in.noteLateResult(execution, id); isUnsaved {
+			return errParked
+		}
+	}
 	if !awaited {
 		in.outbox.forgetActivity(execution, id)
 		return nil

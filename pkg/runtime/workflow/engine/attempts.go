@@ -44,8 +44,8 @@ func (in *instance) absorbFailure(r *request, failed *event) bool {
 		pause = backoff.Jitter(pause)
 	}
 	next.Due = opts.Clock.Now().Add(pause).Truncate(time.Millisecond)
-	if current.Held() { // The run that has failed had begun before the retry.
-		next = next.Hold()
+	if current.Held() { // The run that has failed had begun before the hold.
+		next.Due = current.Due
 	}
 	d.planAttempt(id, next)
 	return true
@@ -113,11 +113,9 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 			}
 			tx.attempts[id] = a
 		}
-		tx.paused, tx.owed.Attempts = d.unsavedAttempts, sent
+		tx.owed.Attempts, tx.owed.Before = sent, d.attempts
 	case tx.owed.To.Duty(owed.Activity) == owed.Run:
-		// The recovery of a completed instance sends its open activities, and must leave out the held ones.
-		maps.Copy(tx.attempts, d.attempts)
-		maps.DeleteFunc(tx.attempts, func(_ int32, a failures.Attempt) bool { return !a.Postponed() })
+		tx.planCompleted(d.attempts, d.unsavedAttempts, sent)
 	default:
 		// An explanation shows what was still held at the end.
 		maps.Copy(tx.attempts, d.attempts)
@@ -131,9 +129,26 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 			delete(tx.attempts, id)
 		}
 	}
+	tx.paused = maps.Clone(tx.attempts)
+	maps.DeleteFunc(tx.paused, func(id int32, a failures.Attempt) bool { return !a.Paused() || a == d.attempts[id] })
 	// The holds from Attempts.WithAbandoned are only in memory until a retry replaces their source.
 	if tx.owed.Reopens || !maps.Equal(tx.attempts, d.attempts) {
 		tx.Attempts = tx.attempts.Encode()
+	}
+}
+
+// planCompleted keeps the attempts that the recovery of a completed instance must leave out, because that sends all other open
+// activities. Later versions of an attempt replace earlier ones.
+func (tx *transaction) planCompleted(versions ...failures.Attempts) {
+	for _, attempts := range versions {
+		for id, a := range attempts {
+			switch {
+			case a.Postponed():
+				tx.attempts[id] = a
+			case a.Paused():
+				tx.attempts[id] = a.End()
+			}
+		}
 	}
 }
 

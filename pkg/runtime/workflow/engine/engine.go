@@ -132,6 +132,9 @@ type Options struct {
 	// LacksWorker reports whether this sidecar has no worker for a workflow, in which case MaxRunning may not be that of
 	// the app. It must not block. Nil means false.
 	LacksWorker func(workflow string) bool
+	// Stopping reports whether the worker or the sidecar is about to end, so that no event waits for its turn to be saved. It must
+	// not block. Nil means false.
+	Stopping func() bool
 	// Replay is Workers.RunWorkflow for past events that differ from the committed history. Nil means Workers.RunWorkflow.
 	Replay func(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	// Failures returns the current settings for failures, and must not block. Nil means that there are none.
@@ -211,6 +214,9 @@ func New(o Options) *Engine {
 	}
 	if o.Failures == nil {
 		o.Failures = func() failures.Policy { return failures.Policy{} }
+	}
+	if o.Stopping == nil {
+		o.Stopping = func() bool { return false }
 	}
 	if o.LacksWorker == nil {
 		o.LacksWorker = func(string) bool { return false }

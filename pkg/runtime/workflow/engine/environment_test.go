@@ -43,7 +43,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -228,7 +227,6 @@ func (env *environment) start() {
 		Reread: func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error) {
 			return s.Reread(ctx, instanceID, executionID, taskID)
 		},
-		Limits: func(string) []slots.Limit { return nil }, Reports: env.slotReports,
 		Deliver: func(ctx context.Context, appID, id, execution string, result *protos.HistoryEvent) error {
 			return s.Deliver(ctx, appID, id, execution, result)
 		},

@@ -76,11 +76,13 @@ func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Ti
 }
 
 // awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays
-// protected, and outbox.restore finds the activities in the history. That cannot tell which ones an ended instance awaits.
+// protected, and outbox.restore finds the activities in the history. Of the ended instances, only a completed one records which
+// of them are over.
 func (in *instance) awaitsOnlyActivities(state instanceState) bool {
 	waits := state == stateWaiting || state == stateSuspended || state == stateStalled || state == stateUnattended || state == stateDeferred
+	isCompleted := state == stateEnded && in.data.phase() == owed.Completed
 	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.requests) == 0
-	return waits && onlyActivities && in.isProtected()
+	return (waits || isCompleted) && onlyActivities && in.isProtected()
 }
 
 // idleDeadline returns idleUntil, which it sets if the instance has only now begun to wait.

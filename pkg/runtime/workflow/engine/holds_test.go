@@ -432,8 +432,8 @@ func TestAStoredAbandonedActivityOutlastsTheNextRetry(t *testing.T) {
 	})
 }
 
-func TestAStoredPostponementEndsAtAWaitOrAtItsTime(t *testing.T) {
-	for _, waits := range []bool{false, true} {
+func TestAStoredPostponementEndsOnlyAtAWait(t *testing.T) {
+	for _, isLate := range []bool{false, true} {
 		withSDK(t, afterRace("timer", comeBackAfterEvent), nil, func(t *testing.T, env *environment) {
 			env.retryAsFormerRelease(`{"count":1}`, func() failures.Attempts {
 				return failures.Attempts{0: {Failed: 1, Exempt: 1, Due: time.Now().Add(10 * time.Minute).Truncate(time.Millisecond)}}
@@ -441,12 +441,12 @@ func TestAStoredPostponementEndsAtAWaitOrAtItsTime(t *testing.T) {
 			time.Sleep(5 * time.Minute)
 			assert.Equal(t, workflowapi.RefusedNothing, env.retry("i").Refused)
 			require.Equal(t, 1, env.runsOf("charge"))
-			if waits {
-				require.NoError(t, env.raise("i", "go", `"1"`))
-				assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
-			} else {
-				assert.Equal(t, "RUNNING", env.status("i", 6*time.Minute))
+			if isLate {
+				require.Equal(t, "RUNNING", env.status("i", time.Hour))
+				require.Equal(t, 1, env.runsOf("charge"), "its time has made it a hold")
 			}
+			require.NoError(t, env.raise("i", "go", `"1"`))
+			assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
 			assert.Equal(t, 2, env.runsOf("charge"))
 		})
 	}

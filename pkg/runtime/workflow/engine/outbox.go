@@ -69,7 +69,7 @@ type activityQueues interface {
 	Settled(instanceID, executionID string, generation uint64, taskID int32)
 	// SetSuspended holds back the activities of an instance that no worker has yet, or releases them.
 	SetSuspended(instanceID string, suspended bool)
-	// End drops the queued activities of executions that have ended.
+	// End says that some executions have ended, and drops their queued activities after a failure.
 	End(instanceID string, e activity.Ending)
 	// Drain drops the activities of an instance that no worker has, and calls done once the others have ended.
 	Drain(instanceID string, done func())
@@ -224,7 +224,7 @@ func (o *outbox) hasSentActivities() bool {
 	return !slices.ContainsFunc(o.openActivities(), func(key workKey) bool { return !o.activities[key] })
 }
 
-// endActivities drops the queued activities of an instance that has completed or failed.
+// endActivities says that an instance has completed, or has failed, which drops its queued activities.
 func (o *outbox) endActivities() {
 	queues, ok := o.engine.opts.Activities.(activityQueues)
 	if !ok {
@@ -247,15 +247,15 @@ func (o *outbox) endActivities() {
 	})
 }
 
-// endEarlierActivities drops the queued activities from before a continue-as-new. The instance does not wait for the
-// others, because the history from which it could send them again is gone.
+// endEarlierActivities leaves the activities from before a continue-as-new to the dispatcher. The instance does not wait for
+// them, because the history from which it could send them again is gone.
 func (o *outbox) endEarlierActivities() {
 	queues, ok := o.engine.opts.Activities.(activityQueues)
 	if !ok {
 		return
 	}
 	current := executionOf(o.data.start)
-	queues.End(o.id, activity.Ending{Includes: func(execution string) bool { return execution != current }})
+	queues.End(o.id, activity.Ending{Includes: func(execution string) bool { return execution != current }, Continued: true})
 	maps.DeleteFunc(o.activities, func(key workKey, _ bool) bool { return key.execution != current })
 }
 
@@ -263,7 +263,9 @@ func (o *outbox) endEarlierActivities() {
 // sent them all, and a resync finds those that were lost meanwhile. The commit of a pause may have seemed to fail.
 func (o *outbox) restore(changed bool) {
 	o.forgetPaused(o.data.attempts)
-	if o.wasEvicted && !changed && !o.data.phase().Ended() {
+	phase := o.data.phase()
+	knowsOpen := !phase.Ended() || phase == owed.Completed
+	if o.wasEvicted && !changed && knowsOpen {
 		for _, key := range o.openActivities() {
 			o.activities[key] = true
 		}

@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -10,8 +9,6 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
 func TestAnInstanceWithQueuedActivitiesLeavesTheMemory(t *testing.T) {
@@ -50,15 +47,7 @@ func TestAnInstanceWithQueuedActivitiesLeavesTheMemory(t *testing.T) {
 	}
 }
 
-// slotReports says that all activities wait for a rate while there is no slot.
-func (env *environment) slotReports(context.Context, string) []slots.Report {
-	if !env.noSlot.Load() {
-		return nil
-	}
-	return []slots.Report{{Waiting: []slots.Group{{Limit: slots.Limit{Size: 1, Period: time.Hour}}}}}
-}
-
-func TestQueuedActivitiesEndWithTheirInstance(t *testing.T) {
+func TestQueuedActivitiesOutlastACompletionButNoFailure(t *testing.T) {
 	for _, end := range []string{"completes", "fails", "continues"} {
 		workflows := map[string]task.Workflow{"leave": func(c *task.WorkflowContext) (any, error) {
 			var input any
@@ -86,11 +75,18 @@ func TestQueuedActivitiesEndWithTheirInstance(t *testing.T) {
 						env.restart()
 					}
 					time.Sleep(3 * time.Minute)
-					assert.Empty(t, env.reminders())
 					assert.Zero(t, env.engine().Count(workflowType))
 					env.noSlot.Store(false)
 					time.Sleep(20 * time.Minute)
-					assert.Empty(t, env.runsByInput())
+					switch {
+					case end == "completes":
+						assert.Equal(t, map[string]int{"1": 1, "2": 1}, env.runsByInput())
+					case end == "continues" && !moves: // No history has them, so only their sidecar knows them.
+						assert.Equal(t, map[string]int{"1": 1}, env.runsByInput())
+					default:
+						assert.Empty(t, env.runsByInput())
+					}
+					assert.Empty(t, env.reminders())
 				})
 			})
 		}

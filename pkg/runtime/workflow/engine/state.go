@@ -123,7 +123,7 @@ func (in *instance) transition() error {
 	}
 	// A running turn will commit the unsaved events, which saves a write if it ends in time.
 	saveBy, mustSave := d.saveDeadline()
-	turnMayCommit := in.turns.current != nil && now.Before(saveBy)
+	turnMayCommit := in.turns.current != nil && now.Before(saveBy) && !in.engine.opts.Stopping()
 	switch {
 	case mustSave && !turnMayCommit:
 		return in.committer.flush()
@@ -131,6 +131,19 @@ func (in *instance) transition() error {
 		return in.committer.commit(change{})
 	}
 	return nil
+}
+
+// SaveEvents makes the instances save the events that wait for a running turn. Call it once Options.Stopping is true. It does
+// not wait.
+func (e *Engine) SaveEvents() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, in := range e.instances {
+		// Without a goroutine, the fields of the instance do not change.
+		if in.mailbox.hasGoroutine() || len(in.data.unsaved) > 0 {
+			in.mailbox.wake()
+		}
+	}
 }
 
 // needsLoad reports whether the instance is in stateUnloaded, and has a reason to leave it.

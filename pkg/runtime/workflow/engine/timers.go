@@ -123,8 +123,7 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 	}
 	due := d.attempts.EndPauses(func(t time.Time) bool { return d.hasCome(t, in.engine.opts.Clock) })
 	if len(due) > 0 && d.phase().Duty(owed.Pause) == owed.Run {
-		// If timers are due too, the alarm of this commit fires at once.
-		return in.committer.commit(change{sent: due})
+		return in.endPauses(due)
 	}
 	if d.index.Started == nil && !d.startsLater(d.start, in.engine.opts.Clock) {
 		return in.redispatch()

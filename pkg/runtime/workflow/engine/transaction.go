@@ -54,7 +54,7 @@ type transaction struct {
 	ended bool
 	// expiryReminder is the time of the app's reminder that sees to its expiry, or zero.
 	expiryReminder time.Time
-	// attempts has all activities that are being retried after the write, and paused the ones whose pause begins with it.
+	// attempts has all activities that are being retried after the write, and paused the ones whose pause or hold begins with it.
 	attempts, paused failures.Attempts
 	// owed decides what is sent after the write.
 	owed owed.Change

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -52,6 +53,8 @@ type turn struct {
 	overtakes bool
 	// awaited has the IDs of the held activities for which the code has come to wait.
 	awaited []int32
+	// left has the activities of the turn's first execution for which the code has stopped waiting.
+	left reopen.Verdict
 	// read has the failures that a retry has removed, and that the code reads in this turn.
 	read []*event
 	// discarded are the starting events that the executions in continued have neither consumed nor carried over.
@@ -126,7 +129,11 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, raised.IsStarting)
 	customStatus := r.data.rec.CustomStatus.GetValue()
 	workflow := nameOf(t.started)
-	attempts := r.data.attempts
+	attempts, left := r.data.attempts, t.left
+	var inFlight []int32
+	if len(t.continued) == 0 {
+		inFlight = r.data.activitiesInFlight(events)
+	}
 	r.engine.openTurns.Add(1)
 	r.engine.goroutines.Go(func() {
 		goroutine.GrowStack()
@@ -149,8 +156,12 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		if err == nil && len(t.continued) == 0 && attempts.HasHeld() {
 			read, err = r.engine.findRead(t.ctx, t.request, response, attempts, awaited)
 		}
+		if err == nil && len(inFlight) > 0 {
+			left, err = r.engine.findLeft(t.ctx, t.request, response, inFlight)
+		}
 		r.mailbox.post(func() {
 			t.ready = true
+			t.left = left
 			t.read = read
 			t.response = response
 			t.receipts = receipts
@@ -334,7 +345,8 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 	}
 	next := take(t.offer)
 	next.Change = c
-	next.sent = r.data.releaseHeld(t.awaited)
+	next.sent = r.data.attemptsAfter(t)
+	generation := r.data.rec.Generation
 	err := r.committer.commit(next)
 	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
 		// All events from outside are stored already, so the worker's response is what the store refuses.
@@ -347,6 +359,9 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		return err
 	}
 	r.report(ownWork, nil)
+	if c.Reset {
+		r.committer.outbox.dropLeft(t.left, executionOf(t.continued[0]), generation)
+	}
 	for _, e := range t.discarded {
 		name := e.GetEventRaised().GetName()
 		r.engine.opts.Log.Warn("event dropped, because its workflow has continued as new without it: keep the unprocessed events in that call, and leave no wait open",

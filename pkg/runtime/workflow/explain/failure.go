@@ -31,7 +31,7 @@ func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, progress workflowhistor
 	}
 	purpose, startNow := "to start it now: ", Command("retry", f.ID)
 	if a.Postponed {
-		w.What += ", held since the last retry"
+		w.What += ", held until the workflow waits for it"
 		purpose = "only if the workflow needs its result and has not canceled it, start it now: "
 		startNow += " --start " + quoted(w.Name)
 	}

@@ -273,7 +273,7 @@ type Change struct {
 	Unpublished Unpublished
 	Alarm       Alarm
 	Ticket      Ticket
-	// HeldSince is when the running instance has begun to hold an activity for a retry, or zero. Each commit says it anew.
+	// HeldSince is when the running instance has begun to hold an activity, or zero. Each commit says it anew.
 	HeldSince time.Time
 	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
 	Expires time.Time

@@ -109,7 +109,7 @@ func TestAnActivityThatHangsLeadsToItsInstance(t *testing.T) {
 
 func TestAHeldActivityLeadsToItsInstance(t *testing.T) {
 	item := OfSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Held, Name: "order"}, Count: 2, Instance: "r1"})
-	assert.Equal(t, "A retry holds an activity in 2 instances of the workflow order in shop", item.Title)
+	assert.Equal(t, "An activity is held in 2 instances of the workflow order in shop", item.Title)
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
 

@@ -237,7 +237,7 @@ func describeWorkflowSymptom(item *Item, app string, s symptom.Symptom) {
 		item.Title = "The activity " + s.Name + " of " + app + " seems to hang, in " + quantity.Count(s.Count, "task")
 	case symptom.Held:
 		item.Tone, item.Icon, item.Text = "warn", "workflows", lastError(s)
-		item.Title = "A retry holds an activity in " + quantity.Count(s.Count, "instance") + " of the workflow " + s.Name + " in " + app
+		item.Title = "An activity is held in " + quantity.Count(s.Count, "instance") + " of the workflow " + s.Name + " in " + app
 	case symptom.Queue:
 		item.Icon, item.Text = "workflows", lastError(s)
 		item.Title = "The queue of the " + s.Reason + " " + s.Name + " does not move in " + app + ", with " + quantity.Count(s.Count, "task")

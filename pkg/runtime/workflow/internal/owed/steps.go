@@ -29,6 +29,8 @@ type Change struct {
 	// Events are appended to the history, and Attempts begin.
 	Events   []*protos.HistoryEvent
 	Attempts failures.Attempts
+	// Before has the attempts before the change. One that was held may still run, even at a replica that only a former owner knew.
+	Before failures.Attempts
 }
 
 // Step is an activity, a child or an event to send.
@@ -92,7 +94,7 @@ func (r Record) ToSend(c Change) []Step {
 		_, isAttempt := c.Attempts[r.History[at].GetEventId()]
 		isNew := at >= firstNew || isAttempt
 		if c.releases(kind) || isNew && c.starts(kind) {
-			steps = append(steps, Step{At: at, Recovered: !isNew})
+			steps = append(steps, Step{At: at, Recovered: !isNew || c.Before[r.History[at].GetEventId()].Held()})
 		}
 	}
 	return steps

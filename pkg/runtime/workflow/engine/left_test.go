@@ -1,0 +1,173 @@
+package engine_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
+)
+
+// withCode runs a test with the workflow "w" in a worker that imitates the .NET SDK.
+func withCode(t *testing.T, code func(c *dotnet.Context) error, test func(*testing.T, *environment)) {
+	t.Helper()
+	workflows := dotnet.Workflows{"w": func(c *dotnet.Context, input string) (string, error) {
+		if input == `"again"` {
+			return "", nil
+		}
+		return "", code(c)
+	}}
+	withSDK(t, func(past, news []*protos.HistoryEvent, _ replay) *protos.WorkflowResponse {
+		return workflows.Turn(&protos.WorkflowRequest{InstanceId: "i", PastEvents: past, NewEvents: news})
+	}, nil, test)
+}
+
+func TestNoAttemptBeginsAfterADeadline(t *testing.T) {
+	for _, state := range []string{"paused", "queued"} {
+		for answer, runs := range map[string]int{`"cancel"`: 0, `"wait"`: 1} {
+			t.Run(state+" "+answer, func(t *testing.T) {
+				withOrder(t, "charge", time.Minute, "cancel", func(t *testing.T, env *environment) {
+					env.outage.begin(3, "fail")
+					env.noSlot.Store(state == "queued")
+					require.NoError(t, env.create("w", "i"))
+					time.Sleep(2 * time.Minute)
+					before := env.runsOf("step")
+					env.outage.end()
+					env.noSlot.Store(false)
+					time.Sleep(2 * time.Hour)
+					env.restart()
+					require.Equal(t, "RUNNING", env.status("i", time.Hour))
+					assert.Equal(t, before, env.runsOf("step"))
+					assert.Len(t, env.listed(record.ListHeld), 1)
+
+					require.NoError(t, env.raise("i", "go", answer))
+					assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+					assert.Equal(t, before+runs, env.runsOf("step"))
+					assert.Empty(t, env.reminders())
+				})
+			})
+		}
+	}
+}
+
+func TestARetryDoesNotEndThePauseOfAChargeAfterItsDeadline(t *testing.T) {
+	withOrder(t, "charge", time.Minute, "cancel", func(t *testing.T, env *environment) {
+		env.outage.begin(3, "fail")
+		require.NoError(t, env.create("w", "i"))
+		time.Sleep(2 * time.Minute)
+		env.outage.end()
+		assert.Empty(t, env.retry("i").Activities)
+		time.Sleep(2 * time.Hour)
+		assert.Equal(t, 1, env.runsOf("step"))
+	})
+}
+
+func TestTheQueuedLoserOfARaceEndsWithItsExecution(t *testing.T) {
+	for _, continues := range []bool{false, true} {
+		withCode(t, func(c *dotnet.Context) error {
+			c.CallActivity("note", `"note"`)
+			c.WhenAny(c.CallActivity("charge", `"charge"`), c.CreateTimer(time.Minute))
+			if continues {
+				c.ContinueAsNew(`"again"`)
+			}
+			return nil
+		}, func(t *testing.T, env *environment) {
+			env.noSlot.Store(true)
+			require.NoError(t, env.create("w", "i"))
+			require.Equal(t, "COMPLETED", env.status("i", time.Hour))
+			env.noSlot.Store(false)
+			time.Sleep(time.Hour)
+			assert.Equal(t, map[string]int{`"note"`: 1}, env.runsByInput(), "continues: %t", continues)
+		})
+	}
+}
+
+func TestAnActivityThatWasNeverAwaitedKeepsItsAttempts(t *testing.T) {
+	withCode(t, func(c *dotnet.Context) error {
+		c.CallActivity("charge", `"charge"`)
+		c.WhenAny(c.CreateTimer(time.Minute))
+		return c.WhenAll(c.CallActivity("ship", ""), c.Wait("go"))
+	}, func(t *testing.T, env *environment) {
+		env.outage.begin(3, "fail")
+		require.NoError(t, env.create("w", "i"))
+		time.Sleep(2 * time.Minute)
+		env.outage.end()
+		time.Sleep(2 * time.Hour)
+		assert.Equal(t, 2, env.runsOf("charge"))
+		assert.Empty(t, env.listed(record.ListHeld))
+	})
+}
+
+func TestAWarningBesideARunningActivityDoesNotRepeatIt(t *testing.T) {
+	withCode(t, func(c *dotnet.Context) error {
+		install := c.CallActivity("install", `"install"`)
+		c.WhenAny(install, c.CreateTimer(time.Second))
+		c.WhenAny(c.CallActivity("warn", ""))
+		return c.WhenAll(install)
+	}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "i"))
+		assert.Equal(t, "COMPLETED", env.status("i", installTime+time.Second))
+		assert.Equal(t, 1, env.runsOf("install"))
+	})
+}
+
+func TestTheNextOwnerOfACompletedInstanceRunsOnlyWhatIsUnfinished(t *testing.T) {
+	withCode(t, func(c *dotnet.Context) error {
+		c.CallActivity("note", `"note"`)
+		c.CallActivity("install", `"install"`)
+		return nil
+	}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "i"))
+		require.Equal(t, "COMPLETED", env.status("i", installTime/2))
+		env.restart()
+		time.Sleep(time.Hour)
+		assert.Equal(t, []int{1, 2}, []int{env.runsOf("note"), env.runsOf("install")})
+		assert.Empty(t, env.reminders())
+	})
+}
+
+func TestAFanOutWithAttemptsIsNotHeld(t *testing.T) {
+	const size = 100
+	withCode(t, func(c *dotnet.Context) error {
+		var payments []*dotnet.Task
+		for i := range size {
+			payments = append(payments, c.CallActivity("charge", fmt.Sprint(i)))
+		}
+		c.WhenAny(c.CallActivity("book", ""))
+		c.WhenAny(c.CallActivity("book", ""))
+		return c.WhenAll(payments...)
+	}, func(t *testing.T, env *environment) {
+		env.outage.begin(3, "fail")
+		require.NoError(t, env.create("w", "i"))
+		time.Sleep(time.Minute)
+		require.NoError(t, env.raise("i", "other", nil))
+		env.outage.end()
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+	})
+}
+
+func TestABatchThatARetryHoldsStartsInOneTurn(t *testing.T) {
+	const size = 300
+	withCode(t, func(c *dotnet.Context) error {
+		var payments []*dotnet.Task
+		for i := range size {
+			payments = append(payments, c.CallActivity("charge", fmt.Sprint(i)))
+		}
+		c.WhenAny(c.CreateTimer(time.Second))
+		if err := c.WhenAll(c.CallActivity("repay", "")); err != nil {
+			return err
+		}
+		return c.WhenAll(payments...)
+	}, func(t *testing.T, env *environment) {
+		env.afterOutage("w", "fail")
+		before := env.turns.Load()
+		require.Equal(t, []string{"charge"}, env.retry("i").Held)
+		assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
+		assert.Less(t, env.turns.Load()-before, int64(size/2))
+	})
+}
