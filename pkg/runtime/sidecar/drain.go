@@ -9,6 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow"
 )
 
 // portPoll is how often a drain that waits for running work checks whether the app still listens.
@@ -21,17 +22,19 @@ const handOverDelay = time.Second
 // drain moves work away from an app that is about to stop. The preStop hook and "dapr stop" share its sequence:
 //
 //  1. New events, jobs and activities go to other replicas. So do invocations, if another replica takes them.
-//  2. The running work finishes. It can call the app and its actors, also through other apps.
+//  2. The running work finishes. It can call the app and its actors, also through other apps. The results of its
+//     activities are recorded.
 //  3. The actors move to other replicas when that work has finished, or after handOverDelay. The remaining work and the
 //     deactivations can call them there.
 //
 // The two differ only in the last step. A pod's app exits by itself, so the last replica keeps its actors until then:
 // see handOverActors. "dapr stop" ends the app, so stop also takes them from the last replica, and closes the gate.
 type drain struct {
-	gate   app.Gate
-	app    *app.Channel // nil if the app takes no calls
-	actors *actor.Block
-	ready  *health.Readiness
+	gate      app.Gate
+	app       *app.Channel // nil if the app takes no calls
+	actors    *actor.Block
+	workflows *workflow.Block
+	ready     *health.Readiness
 }
 
 // setNoEvents pauses or resumes the subscriptions, input bindings and jobs.
@@ -74,6 +77,7 @@ func (d *drain) await(ctx context.Context, limit time.Duration) (late int) {
 func (d *drain) close() {
 	d.gate.SetDraining(true)
 	d.gate.SetClosed(true)
+	d.workflows.SetEnding(true)
 }
 
 // stop finishes the sequence after close. wait is the timeout for the running work, and ctx limits the deactivations.
@@ -89,6 +93,7 @@ func (d *drain) stop(ctx context.Context, wait time.Duration) (late int) {
 	// The calls that nobody else could take meanwhile may finish too, and can still call the last replica's actors.
 	d.gate.SetDraining(false)
 	late = d.await(ctx, time.Until(deadline))
+	d.workflows.AwaitResults(ctx, deadline)
 	d.actors.Suspend(ctx)
 	return late
 }
@@ -99,6 +104,7 @@ func (d *drain) resume(ctx context.Context) {
 		d.app.NoteRestart()
 	}
 	d.gate.SetClosed(false)
+	d.workflows.SetEnding(false)
 	d.setNoEvents(false)
 	d.actors.Resume(ctx)
 }

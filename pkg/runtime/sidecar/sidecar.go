@@ -196,7 +196,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	if err := s.buildBlocks(more); err != nil {
 		return err
 	}
-	s.drain.app, s.drain.actors = s.app, s.actors
+	s.drain.app, s.drain.actors, s.drain.workflows = s.app, s.actors, s.workflows
 	s.owners = owners(s.blocks)
 	s.explainAbsent()
 	s.opener = opener.New(s.ready, s.metrics, s.log)

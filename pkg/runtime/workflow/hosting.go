@@ -7,7 +7,6 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
@@ -21,12 +20,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
-const (
-	// releaseTimeout limits how long the instances take to leave this sidecar after its last worker.
-	releaseTimeout = 30 * time.Second
-	// drainPoll is how often Leave looks whether the activities have ended.
-	drainPoll = 10 * time.Millisecond
-)
+// releaseTimeout limits how long the instances take to leave this sidecar after its last worker.
+const releaseTimeout = 30 * time.Second
 
 // connected is told whether the sidecar has a worker.
 func (b *Block) connected(ctx context.Context, connected bool) {
@@ -43,6 +38,7 @@ func (b *Block) connected(ctx context.Context, connected bool) {
 		}
 	} else {
 		b.workerLeft.Store(new(b.o.Clock.Now()))
+		b.awaitCommits(ctx) // The last replica of an app has nobody to hand the results to.
 	}
 	b.host(ctx)
 }
@@ -112,21 +108,6 @@ func (b *Block) allHostSweeper(ctx context.Context) bool {
 	}
 	sweepers, err := b.o.Actors.Placement().Hosts(ctx, b.sweeperType())
 	return err == nil && len(sweepers) >= len(owners)
-}
-
-// Leave waits up to drain until the running activities have ended and their results are recorded, and begins no
-// others. Then it hands the instances to other sidecars, and ends the workers' streams and the calls that wait. The
-// workers need the API in that time. Call it once.
-func (b *Block) Leave(ctx context.Context, drain time.Duration) {
-	b.leaving.Store(true)
-	draining, cancel := context.WithTimeout(ctx, drain)
-	defer cancel()
-	for b.activities.Busy() && backoff.Sleep(draining, drainPoll) {
-		continue
-	}
-	b.stop()
-	b.connected(ctx, false)
-	b.pool.Close()
 }
 
 // Stop ends the work in the background. Call it after Leave, and before the state store is closed.

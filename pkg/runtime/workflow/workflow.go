@@ -139,6 +139,8 @@ type Block struct {
 	stop    context.CancelFunc
 	// leaving is set when the workers get no more activities.
 	leaving atomic.Bool
+	// ending is the argument of SetEnding.
+	ending atomic.Bool
 	// workerLeft is when the sidecar lost its last worker, or when it started.
 	workerLeft atomic.Pointer[time.Time]
 	// recallNames limits how often spellingHint reads the store.
@@ -206,7 +208,8 @@ func New(o Options) *Block {
 		Reserve: b.reserveSlot, Load: o.Load, Failures: b.failurePolicy, HoldTimeouts: b.watcher.Hold, Hashed: b.hashed, Limits: b.activityLimits, Limiter: b.limiter,
 		Reports:  func(ctx context.Context, appID string) []slots.Report { return b.slotReports(ctx, "")(appID) },
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
-		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
+		Stopping: b.isStopping, Ending: b.isEnding,
+		Access: o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	if o.Broker != nil {
 		b.publisher = lifecycle.New(lifecycle.Options{
@@ -219,7 +222,7 @@ func New(o Options) *Block {
 		RecordsWaits: b.recordsWaits, ReadsAllEvents: b.readsAllEvents,
 		Load:       o.Load,
 		Failures:   b.failurePolicy,
-		MaxRunning: b.maxRunning, LacksWorker: b.lacksWorker,
+		MaxRunning: b.maxRunning, LacksWorker: b.lacksWorker, Stopping: b.isStopping,
 		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
