@@ -15,8 +15,12 @@ var sharingBugs = []bug{
 		old: "if entry.hasKey && !entry.keyAdmitted {", new: "if !BUG && entry.hasKey && !entry.keyAdmitted {",
 	},
 	{
-		name: "queued activities outlive their execution", file: "runtime/workflow/activity/ended.go",
+		name: "queued activities outlive a failure", file: "runtime/workflow/activity/ended.go",
 		old: "if s.end == nil && e.Includes(", new: "if !BUG && s.end == nil && e.Includes(",
+	},
+	{
+		name: "a completion drops queued activities", file: "runtime/workflow/activity/ended.go",
+		old: "return s.end.Failed || isSurplus", new: "return BUG || s.end.Failed || isSurplus",
 	},
 	{
 		name: "a busy replica holds the shared permits", file: "runtime/workflow/workers/admission.go",

@@ -12,7 +12,8 @@ import (
 // A limit must hold nothing that it cannot use. One story of a history calls the activity "paced", which has a rate.
 
 var (
-	startedAfterEnd = rule{5, "a queued activity has outlived its execution"}
+	startedAfterEnd = rule{5, "a queued activity has outlived the failure of its instance"}
+	droppedAtEnd    = rule{3, "a queued activity of a completed instance has not run"}
 	replicaIdle     = rule{5, "a replica was idle while activities waited for an unused rate"}
 )
 
@@ -22,6 +23,8 @@ const (
 	quickRate, slowRate, raisedRate = "1/1s", "1/31s", "9/31s"
 	// longActivity keeps a replica busy. Meanwhile, no other may be idle for idleBound.
 	longActivity, idleBound = 9 * time.Second, 6 * time.Second
+	// backlogTime is enough to wake an app, and to run three activities at slowRate.
+	backlogTime = 2 * time.Minute
 )
 
 // drawQueues chooses the story of a history, and adds its rate to the Configuration.
@@ -70,6 +73,7 @@ func (s *story) isSmoothUntil(t time.Time) bool {
 }
 
 // abandonedQueue completes, fails or continues as new while its activities wait. Only the first is within the rate.
+// A failure drops the others, and a completion does not.
 func (s *story) abandonedQueue() {
 	w, target := s.world, s.app
 	if s.has(otherApps) {
@@ -78,17 +82,21 @@ func (s *story) abandonedQueue() {
 	fanOut := s.pacedFanOut(3, target)
 	fanOut.Op = opAbandon
 	p := program{Steps: []step{fanOut, {Op: opSleep, Time: time.Second}}, Fails: s.chance(35)}
-	if s.chance(30) {
+	continues := s.chance(30)
+	if continues {
 		p.Steps = append(p.Steps, step{Op: opContinue})
 	}
 	s.launch(s.adopt(p))
-	time.Sleep(time.Minute)
+	time.Sleep(backlogTime)
 	in, runs := w.ledger.get(s.id), w.pacedRuns()
-	if in == nil || in.end == nil || len(runs) < 2 {
+	if in == nil || in.end == nil || continues || !s.isSmoothUntil(time.Now()) {
 		return
 	}
-	if at := runs[1].from; at.Sub(in.ended) > promptBound && s.isSmoothUntil(at) {
-		w.violate(startedAfterEnd, "%s has ended at %s, and its task %d starts at %s", in, w.clock(in.ended), runs[1].task, w.clock(at))
+	switch {
+	case !p.Fails && len(runs) != len(fanOut.Steps):
+		w.violate(droppedAtEnd, "%s has ended at %s, and has had %d runs", in, w.clock(in.ended), len(runs))
+	case p.Fails && len(runs) > 1 && runs[1].from.Sub(in.ended) > promptBound:
+		w.violate(startedAfterEnd, "%s has ended at %s, and its task %d starts at %s", in, w.clock(in.ended), runs[1].task, w.clock(runs[1].from))
 	}
 }
 
