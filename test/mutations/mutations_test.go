@@ -34,7 +34,7 @@ type bug struct {
 }
 
 func allBugs() []bug {
-	return slices.Concat(workflowBugs, rerunBugs, recoveryBugs, noWorkerBugs, releaseBugs, failedStepBugs, handlerBugs, routeBugs, deliveryBugs, encryptionBugs, keyBugs, sharingBugs, runningBugs, overloadBugs)
+	return slices.Concat(workflowBugs, rerunBugs, recoveryBugs, noWorkerBugs, releaseBugs, stopBugs, failedStepBugs, handlerBugs, routeBugs, deliveryBugs, encryptionBugs, keyBugs, sharingBugs, runningBugs, overloadBugs)
 }
 
 // switchFile is added to each package with a bug. Its argument is the name of the package.

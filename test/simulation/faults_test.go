@@ -71,6 +71,7 @@ var faults = []fault{
 	{name: "an app is rolled out", inject: rollOutUnderCalls},
 	{name: routesAreReleased, inject: releaseRoutes, bringsWork: true, weight: 2, recovery: releaseRecovery},
 	{name: handlersFail, inject: failHandlers, bringsWork: true, weight: 2},
+	{name: stoppedGracefully, inject: stopDuringCharges, bringsWork: true, weight: 2, strandsAlarms: true},
 	{name: "an app has no replicas", inject: func(o *outage) { o.until(o.app().hold(o.wayToStop())) }, strandsAlarms: true},
 	{name: "no app has replicas for hours", inject: stopForHours, strandsAlarms: true},
 	{name: "the store refuses writes", inject: func(o *outage) { o.raise(&o.world.storeServer.refusesWrites) }, strandsAlarms: true},
