@@ -114,6 +114,9 @@ func (c *Component) Resolve(ctx context.Context, env Env) (ResolvedComponent, er
 	err := r.all(ctx, "metadata", c.Spec.Metadata, func(p NameValuePair, value string) {
 		spec.Metadata[p.Name] = value
 		spec.Namespaced = spec.Namespaced || p.Value != nil && strings.Contains(string(*p.Value), "{namespace}")
+		if p.Value != nil && strings.EqualFold(p.Name, "consumerID") {
+			spec.TemporaryConsumer = env.isTemporary(string(*p.Value))
+		}
 		if p.needsSecret() || r.inlined(p) {
 			spec.SecretKeys[p.Name] = p.SecretKeyRef.Name
 		}
@@ -122,6 +125,20 @@ func (c *Component) Resolve(ctx context.Context, env Env) (ResolvedComponent, er
 		return ResolvedComponent{}, fmt.Errorf("component %s: %w", spec.LogName(), err)
 	}
 	return spec, nil
+}
+
+var (
+	// generatedPod matches the random end that Kubernetes gives to the name of a pod, such as one of a Deployment.
+	generatedPod = regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz2456789]{5}$`)
+	// statefulPod matches the name of a pod of a StatefulSet, which the pod's successor has too.
+	statefulPod = regexp.MustCompile(`-\d+$`)
+)
+
+// isTemporary reports whether the templates in a value give the next sidecar another result.
+func (e Env) isTemporary(value string) bool {
+	hasRandomName := generatedPod.MatchString(e.PodName) && !statefulPod.MatchString(e.PodName)
+	changesWithPod := hasRandomName && strings.Contains(value, "{podName}")
+	return changesWithPod || strings.Contains(value, "{uuid}")
 }
 
 // Values returns the values of the pairs by name. what is the field for errors. Secret may be nil.

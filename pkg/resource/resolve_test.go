@@ -85,6 +85,24 @@ func TestOnlyBrokersHaveADefaultNamespace(t *testing.T) {
 	}
 }
 
+func TestAConsumerIsTemporaryIfTheNextSidecarHasAnotherID(t *testing.T) {
+	for _, tt := range []struct {
+		id, pod string
+		want    bool
+	}{
+		{"{appID}", "shop-7d9c5b-x2x4z", false},
+		{"shop-{uuid}", "", true},
+		{"{podName}", "shop-7d9c5b-x2x4z", true},
+		{"{podName}", "shop-2", false},
+		{"{podName}", "shop-store", false},
+	} {
+		c := parseOne[*Component](t, `{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: c}, spec: {type: pubsub.redis, metadata: [{name: consumerID, value: "`+tt.id+`"}]}}`)
+		spec, err := c.Resolve(t.Context(), Env{AppID: "shop", PodName: tt.pod})
+		require.NoError(t, err)
+		assert.Equal(t, tt.want, spec.TemporaryConsumer, "%+v", tt)
+	}
+}
+
 func TestResolveKeepsWhatIsSet(t *testing.T) {
 	c := &Component{Spec: ComponentSpec{Type: "state.redis", Version: "v2", IgnoreErrors: true, InitTimeout: Duration(time.Minute)}}
 	c.Metadata.Name = "s"

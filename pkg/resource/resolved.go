@@ -26,6 +26,9 @@ type ResolvedComponent struct {
 	// Namespaced says that a value in Metadata contains the template {namespace}. Then apps of
 	// different namespaces do not share topics.
 	Namespaced bool
+	// TemporaryConsumer says that the setting consumerID contains {uuid}, or the {podName} of a pod whose successor has
+	// another name. Nobody reads the events of that consumer once this sidecar has ended.
+	TemporaryConsumer bool
 	// SecretKeys contains the names in Metadata whose values are secrets, with the names
 	// of the secrets.
 	SecretKeys map[string]string

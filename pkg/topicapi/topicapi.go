@@ -15,6 +15,7 @@ import (
 //	GET  Path/PUBSUB/events?topic=&of=&consumer=&after=&limit=  a Page
 //	POST Path/PUBSUB/replay                                 takes a Replay and returns Replayed
 //	POST Path/PUBSUB/purge                                  takes a Purge and returns Purged
+//	POST Path/PUBSUB/unsubscribe                            takes an Unsubscribe and returns Purged
 //	GET  Path/PUBSUB/delayed?topic=&key=&limit=             a DelayedPage
 //	POST Path/PUBSUB/cancel                                 takes a Cancel and returns Canceled
 const Path = "/v1.0-alpha1/topics"
@@ -192,7 +193,14 @@ type Purge struct {
 	OnlyHeld bool `json:"onlyHeld,omitempty"`
 }
 
-// Purged is the response to a Purge.
+// Unsubscribe asks the sidecar to remove a subscriber of any app from the broker, with its waiting events.
+type Unsubscribe struct {
+	Topic string `json:"topic"`
+	// Consumer is that of the Subscription.
+	Consumer string `json:"consumer"`
+}
+
+// Purged is the response to a Purge or an Unsubscribe.
 type Purged struct {
 	Removed int64 `json:"removed"`
 	// AtLeast says that counting has stopped at a limit, so Removed is a lower bound.

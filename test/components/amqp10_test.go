@@ -57,15 +57,15 @@ func TestAMQPSettings(t *testing.T) {
 	plain := open(nil)
 	for topic, address := range map[string]string{"a": "a", "topic:b": "b", "queue:c": "c", "d::billing": "d::billing"} {
 		m := arrives(plain, topic, address)
-		require.False(t, m.Header != nil && m.Header.Durable)
+		require.True(t, m.Header.Durable)
 		require.Empty(t, m.ApplicationProperties)
 	}
 	d := open(settings{
-		"topicAddressPrefix": "multicast://", "queueAddressPrefix": "anycast://", "durableMessages": "true", "applicationPropertiesFromMetadata": "true",
+		"topicAddressPrefix": "multicast://", "queueAddressPrefix": "anycast://", "durableMessages": "false", "applicationPropertiesFromMetadata": "true",
 	})
 	for topic, address := range map[string]string{"a": "multicast://a", "topic:b": "multicast://b", "queue:c": "anycast://c", "anycast://d": "anycast://d"} {
 		m := arrives(d, topic, address)
-		require.True(t, m.Header.Durable)
+		require.False(t, m.Header != nil && m.Header.Durable)
 		require.Equal(t, "paid", *m.Properties.Subject)
 		require.Equal(t, map[string]any{"region": "eu"}, m.ApplicationProperties)
 	}

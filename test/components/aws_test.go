@@ -59,6 +59,7 @@ func TestAWS(t *testing.T) {
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	waiting.Go(func() { t.Run("bindings.aws.kinesis", a.kinesis) })
+	waiting.Go(func() { t.Run("a slow handler", a.slowHandler) })
 	t.Run("pubsub.aws.snssqs", func(t *testing.T) {
 		b := emulated("pubsub.aws.snssqs", a.settings(settings{"messageVisibilityTimeout": "8", "messageWaitTimeSeconds": "1"}))
 		b.Slow = true

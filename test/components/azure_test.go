@@ -38,6 +38,9 @@ func TestAzureStorage(t *testing.T) {
 			if r.Method == http.MethodDelete {
 				deleted <- struct{}{}
 			}
+			if r.Method == http.MethodPost {
+				assert.Equal(t, "2147483647", r.URL.Query().Get("messagettl"), "a message waits for its app")
+			}
 			proxy.ServeHTTP(w, r)
 		}))
 		testQueue(t, openBinding(t, "bindings.azure.storagequeues", with(account, settings{

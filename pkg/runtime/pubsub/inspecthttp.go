@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,6 +52,7 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 		route("PeekTopic", http.MethodGet, "/{pubsub}/events", b.inspecting(b.peek)),
 		route("ReplayDeadLetters", http.MethodPost, "/{pubsub}/replay", b.inspecting(b.replay)),
 		route("PurgeTopic", http.MethodPost, "/{pubsub}/purge", b.inspecting(b.purge)),
+		route("UnsubscribeTopic", http.MethodPost, "/{pubsub}/unsubscribe", b.inspecting(b.unsubscribe)),
 		route("ListDelayedEvents", http.MethodGet, "/{pubsub}/delayed", b.listDelayed),
 		cancel,
 	}
@@ -223,8 +225,9 @@ func (b *Block) deadLetterConsumer(br *broker.Broker, topic string) (*delivery.C
 }
 
 var (
-	replayForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"ids", "after"}, Guarded: true}, topicapi.Replay{})
-	purgeForm  = jsonbody.New(jsonbody.Rules{Conditions: []string{"onlyHeld"}, Guarded: true}, topicapi.Purge{})
+	replayForm      = jsonbody.New(jsonbody.Rules{Conditions: []string{"ids", "after"}, Guarded: true}, topicapi.Replay{})
+	purgeForm       = jsonbody.New(jsonbody.Rules{Conditions: []string{"onlyHeld"}, Guarded: true}, topicapi.Purge{})
+	unsubscribeForm = jsonbody.New(jsonbody.Rules{Guarded: true}, topicapi.Unsubscribe{})
 )
 
 func (b *Block) replay(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
@@ -282,6 +285,42 @@ func (b *Block) purge(r *http.Request, br *broker.Broker, in Inspector) (any, er
 		return nil, err
 	}
 	b.log.Warn("the waiting events were purged", "component", br.Name, "topic", req.Topic, "events", count.Events)
+	return topicapi.Purged{Removed: count.Events, AtLeast: count.AtLeast}, nil
+}
+
+// unsubscribe removes a subscriber that was given up. It may belong to another app, which has no sidecar any more.
+func (b *Block) unsubscribe(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
+	var req topicapi.Unsubscribe
+	if err := httpapi.DecodeJSON(r, unsubscribeForm.Of(&req)); err != nil {
+		return nil, err
+	}
+	if err := checkRead(br, req.Topic); err != nil {
+		return nil, err
+	}
+	if br.IsInternal(req.Topic) {
+		return nil, inspect.Errorf(http.StatusConflict, "the topic %s belongs to the sidecar itself, and keeps its subscribers", req.Topic)
+	}
+	_, onlyBroadcasts := b.heldByBroadcasts(br, req.Topic)
+	isSubscribed := len(b.delivery.ConsumersOf(br)[req.Topic]) > 0 && !onlyBroadcasts
+	if isSubscribed && req.Consumer == br.ConsumerID {
+		return nil, inspect.Errorf(http.StatusConflict, "the app still subscribes to the topic %s: remove its subscription first", req.Topic)
+	}
+	subscriber := Subscriber{Topic: br.Prefix + req.Topic, Consumer: req.Consumer}
+	all, err := in.Subscribers(r.Context(), subscriber.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(all, subscriber) {
+		return nil, inspect.Errorf(http.StatusNotFound, `the topic %s has no subscriber %.100q; "dapr topics" lists all`, req.Topic, req.Consumer)
+	}
+	count, err := in.Backlog(r.Context(), subscriber)
+	if err != nil {
+		return nil, err
+	}
+	if err := in.Unsubscribe(r.Context(), subscriber); err != nil {
+		return nil, err
+	}
+	b.log.Warn("a subscriber was removed with its waiting events", "component", br.Name, "topic", req.Topic, "consumer", req.Consumer, "events", count.Events)
 	return topicapi.Purged{Removed: count.Events, AtLeast: count.AtLeast}, nil
 }
 

@@ -24,7 +24,7 @@ func TestTheRoutesForOperatorsObeyTheTokenAndTheAPILists(t *testing.T) {
 		httpapi.New(o).ServeHTTP(w, httptest.NewRequest(method, topicapi.Path+tail, nil))
 		return w.Code, w.Code == http.StatusOK || strings.Contains(w.Body.String(), "ERR_PUBSUB_NOT_FOUND")
 	}
-	for _, request := range []string{"GET ", "GET /p", "GET /p/events", "POST /p/replay", "POST /p/purge"} {
+	for _, request := range []string{"GET ", "GET /p", "GET /p/events", "POST /p/replay", "POST /p/purge", "POST /p/unsubscribe"} {
 		_, reached := call(httpapi.Options{}, request)
 		require.True(t, reached, request)
 		status, _ := call(httpapi.Options{Token: "secret"}, request)

@@ -15,7 +15,7 @@ var (
 		"DeactivateActor", "Healthz", "HealthzOutbound", "ListActors", "ListStateKeys", "SaveStateBytes", "ShowActorState", "WatchTopic",
 		"ChangeWorkflowInstance", "ExplainWorkflowInstance", "GetWorkflowHistory", "GetWorkflowInstance", "ListWorkflowInstances", "StartWorkflowInstance",
 		"GetWorkflowSettings", "RaiseEventOrStartWorkflow", "GetSymptoms", "GetEncryptionKeyUsage", "ReencryptState", "HeadBinaryFile",
-		"ListTopics", "ListTopicSubscribers", "PeekTopic", "PurgeTopic", "ReplayDeadLetters", "ListDelayedEvents", "CancelDelayedEvents",
+		"ListTopics", "ListTopicSubscribers", "PeekTopic", "PurgeTopic", "UnsubscribeTopic", "ReplayDeadLetters", "ListDelayedEvents", "CancelDelayedEvents",
 	}
 	onlyGRPC = []string{"DeleteBulkState", "SubscribeActorEvents", "SubscribeTopicEvents", "UnregisterActorRemindersByType"}
 )

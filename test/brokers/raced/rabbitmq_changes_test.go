@@ -57,7 +57,7 @@ func (r *rabbit) changedSettings(t *testing.T) {
 	_, _, err := r.open(t, nil).Receive(t.Context(), invalid, false)
 	require.ErrorContains(t, err, "x-max-priority")
 
-	invoke(t, r.openBinding(t, r.address, properties{"queueName": "changed-binding"}), "waiting", nil)
+	invoke(t, r.openBinding(t, r.address, properties{"queueName": "changed-binding", "durable": "false"}), "waiting", nil)
 	b := r.openBinding(t, r.address, properties{"queueName": "changed-binding", "durable": "true", "maxPriority": "2"})
 	require.Equal(t, "waiting", string(next(t, read(t, b, nil)).Data))
 }
@@ -100,7 +100,7 @@ func withoutTransientQueues(t *testing.T, address string) string {
 
 func (r *rabbit) refusedTransientQueues(t *testing.T) {
 	address := withoutTransientQueues(t, r.address)
-	b := r.openBinding(t, address, properties{"queueName": "transient"})
+	b := r.openBinding(t, address, properties{"queueName": "transient", "durable": "false"})
 	invoke(t, b, "x", nil)
 	require.Equal(t, "x", string(next(t, read(t, b, nil)).Data))
 	r.requireQueue(t, "transient", true, false, nil)

@@ -43,6 +43,8 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"consistent hashing":           r.consistentHash,
 		"changed settings":             r.changedSettings,
 		"refused transient queues":     r.refusedTransientQueues,
+		"defaults that keep events":    r.keepingDefaults,
+		"dead letters without a queue": r.unroutedDeadLetters,
 		"routing keys":                 r.routingKeys,
 		"message properties":           r.messageProperties,
 		"prefetching":                  r.prefetch,

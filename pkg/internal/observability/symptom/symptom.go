@@ -139,7 +139,12 @@ type Subscription struct {
 	Moving bool `json:"moving"`
 	// Error says why no event was acknowledged since, or is "".
 	Error string `json:"error,omitempty"`
+	// Hanging counts the events that the app has had for longer than SlowHandler. By default, no timeout ends such a call.
+	Hanging int `json:"hanging,omitempty"`
 }
+
+// SlowHandler is how long the app may work on an event before that needs attention.
+const SlowHandler = 5 * time.Minute
 
 // Patience is how long work may fail or stand still before that is a symptom. It covers a start and a failover.
 const Patience = 30 * time.Second

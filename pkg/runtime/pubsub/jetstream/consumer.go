@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
 )
 
 // This file creates consumers, and applies changed settings to existing ones. It never replaces a consumer, because
@@ -23,6 +25,9 @@ func (d *driver) pullConsumer(ctx context.Context, stream, topic string) (jetstr
 	config := d.settings.consumer(topic)
 	config.Description = d.app
 	config.Durable = name
+	if d.isLocal && d.isTemporary { // otherwise the broker would keep events for it for ever
+		config.InactiveThreshold = retention.AbandonedAfter
+	}
 	if d.settings.AckWait == 0 && name == firstConsumerName(d.app, topic) {
 		config.AckWait = sharedAckWait
 	}

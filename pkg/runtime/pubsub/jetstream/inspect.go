@@ -266,6 +266,15 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 	return err
 }
 
+// Unsubscribe implements pubsub.Inspector.
+func (d *driver) Unsubscribe(ctx context.Context, s pubsub.Subscriber) error {
+	stream, consumer, err := d.subscriber(ctx, s)
+	if err != nil {
+		return err
+	}
+	return stream.DeleteConsumer(ctx, consumer.CachedInfo().Name)
+}
+
 // drain acknowledges some of the events up to the last, and reports whether there can be more.
 func drain(ctx context.Context, consumer jetstream.Consumer, last uint64) (more bool, err error) {
 	fetched, err := consumer.FetchNoWait(10 * batch)

@@ -22,8 +22,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/natsconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 // driver has one connection, for publishing and for all subscriptions.
@@ -34,6 +36,8 @@ type driver struct {
 	app  string
 	conn *nats.Conn
 	js   jetstream.JetStream
+	// isLocal says that the server is the local broker, and isTemporary that the consumerID ends with this sidecar.
+	isLocal, isTemporary bool
 	// sessions has each running *session as a key.
 	sessions sync.Map
 	// consumers has a consumerRef for each topic that Unsettled was asked about.
@@ -65,6 +69,8 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	if err != nil {
 		return err
 	}
+	d.isLocal = d.conn.ConnectedServerName() == localbroker.ServerName
+	d.isTemporary = broker.HasTemporaryConsumer(ctx)
 	d.js, err = d.settings.jetStream(d.conn)
 	if err == nil {
 		err = d.watchLocalBroker()

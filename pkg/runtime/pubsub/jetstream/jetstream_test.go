@@ -109,6 +109,25 @@ func TestSlowApp(t *testing.T) {
 	requireNext(t, next, "last")
 }
 
+func TestSlowAppOfANamedConsumer(t *testing.T) {
+	t.Parallel()
+	settings := map[string]string{"consumerID": "app", "durableName": "mine", "ackWait": "2s"}
+	d, _ := start(t, settings)
+	conn, err := nats.Connect(settings["natsURL"], nats.Timeout(patience))
+	require.NoError(t, err)
+	defer conn.Close()
+	responses, err := conn.SubscribeSync("$JS.ACK.>")
+	require.NoError(t, err)
+	require.NoError(t, conn.FlushTimeout(patience))
+	next, _ := subscribe(t, d, false)
+	publish(t, d, "slow")
+	slow := requireNext(t, next, "slow")
+	response, err := responses.NextMsg(patience)
+	require.NoError(t, err)
+	require.Equal(t, "+WPI", string(response.Data), "work in progress")
+	require.NoError(t, slow.Acknowledge())
+}
+
 func TestFailedEvent(t *testing.T) {
 	t.Parallel()
 	d, _ := start(t, map[string]string{"consumerID": "app"})
@@ -241,6 +260,12 @@ func TestEventsWithTheSameID(t *testing.T) {
 		{"a", `{"specversion": "1.0", "id": "42", "source": "/shop/us"}`, 6},
 		{"a", `{"specversion": "1.0", "id": "42 ", "source": "/shop/us"}`, 7},
 		{"a", `{"specversion": "1.0", "id": "42", "source": "/shop/us"}`, 7},
+		{"a", `{"specversion": "1.0", "id": "17", "type": "created", "data": 1}`, 8},
+		{"a", `{"specversion": "1.0", "id": "17", "type": "paid", "data": 1}`, 9},
+		{"a", `{"specversion": "1.0", "id": "17", "type": "paid", "data": 2}`, 10},
+		{"a", `{"specversion": "1.0", "id": "17", "type": "paid", "data": 2, "time": "2030-01-01T00:00:00Z"}`, 10},
+		{"a", `{"specversion": "1.0", "id": "17", "type": "paid", "data_base64": "AA=="}`, 11},
+		{"a", `{"specversion": "1.0", "id": "17", "type": "paid", "data_base64": "AQ=="}`, 12},
 	} {
 		require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: tt.topic, Data: []byte(tt.data)}))
 		info, err := stream.Info(t.Context())

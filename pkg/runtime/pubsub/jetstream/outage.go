@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 const (
@@ -46,7 +47,10 @@ func (d *driver) sendError(ctx context.Context) error {
 }
 
 // unconfirmed explains the error of an event that the client has taken, if no response has arrived for it.
-func unconfirmed(err error) error {
+func (d *driver) unconfirmed(err error) error {
+	if d.isLocal && isFull(err) {
+		return broker.ErrFull
+	}
 	if isTooLarge(err) {
 		return errclass.Rejected.Mark(err)
 	}

@@ -2,6 +2,8 @@ package jetstream
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"time"
@@ -32,15 +34,30 @@ type outgoing struct {
 	id, source string
 }
 
-// newOutgoing makes the server drop a CloudEvent if the topic had one with the same source and ID in the last minutes.
+// digest is the hash of a JSON value.
+type digest string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (d *digest) UnmarshalJSON(value []byte) error {
+	sum := sha256.Sum256(value)
+	*d = digest(hex.EncodeToString(sum[:16]))
+	return nil
+}
+
+// newOutgoing makes the server drop a CloudEvent if the topic had the same one in the last minutes. Its type, subject
+// and data count too, because some apps give one ID to all events of an order. Its time and trace differ in a repeated publish.
 func (d *driver) newOutgoing(ctx context.Context, topic string, data []byte, metadata map[string]string) outgoing {
 	m := nats.NewMsg(topic)
 	m.Data = data
-	var event struct{ ID, Source, SpecVersion string }
+	var event struct {
+		ID, Source, SpecVersion string
+		Type, Subject, Data     digest
+		Binary                  digest `json:"data_base64"`
+	}
 	err := json.Unmarshal(data, &event)
 	if err == nil && event.ID != "" && event.SpecVersion != "" {
 		// The topics of a stream share their IDs, and a header cannot have all characters.
-		parts := []string{topic, event.Source, event.ID}
+		parts := []string{topic, event.Source, event.ID, string(event.Type), string(event.Subject), string(event.Data), string(event.Binary)}
 		if by := pubsub.FailedBy(metadata); by != "" {
 			parts = append(parts, by)
 		}
@@ -93,7 +110,7 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	if err == nil {
 		d.warnIfDropped(m, ack)
 	}
-	return unconfirmed(err)
+	return d.unconfirmed(err)
 }
 
 // BulkPublish sends all events in order, and then waits for the server's responses. It returns an error if any has failed.
@@ -115,7 +132,7 @@ func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishReques
 	}
 	for i, failure := range failures {
 		if failure == nil {
-			failure = unconfirmed(d.awaitResponse(ctx, messages[i], responses[i]))
+			failure = d.unconfirmed(d.awaitResponse(ctx, messages[i], responses[i]))
 		}
 		if failure != nil {
 			err = failure
@@ -143,6 +160,6 @@ func (d *driver) awaitResponse(ctx context.Context, m outgoing, response jetstre
 
 func (d *driver) warnIfDropped(m outgoing, ack *jetstream.PubAck) {
 	if ack.Duplicate {
-		d.log.Warnf("the server has dropped the event %q of %q, because the topic %s already had one with this id and source", m.id, m.source, m.Subject)
+		d.log.Warnf("the server has dropped the event %q of %q, because the topic %s already had one with this id, source, type and data", m.id, m.source, m.Subject)
 	}
 }

@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (d *driver) subscribeToPush(ctx context.Context, topic string, ordered bool
 	}
 	p := &pushSession{
 		driver: d, topic: topic, config: consumer.Config, handler: handler, parallel: !ordered && d.settings.mode() == contrib.Parallel,
-		blockedLog: rate.Sometimes{Interval: time.Minute},
+		blockedLog: rate.Sometimes{Interval: time.Minute}, held: make(map[*nats.Msg]bool),
 	}
 	receive := func(m *nats.Msg) { p.receive(ctx, m) }
 	subscription, err := js.QueueSubscribe(topic, consumer.Config.DeliverGroup, receive, nats.Bind(stream, consumer.Name), nats.ManualAck())
@@ -61,6 +62,10 @@ func (d *driver) subscribeToPush(ctx context.Context, topic string, ordered bool
 		return nil, fmt.Errorf("subscribe to the consumer %s: %w", consumer.Name, err)
 	}
 	go p.watch(ctx, stream, consumer.Name)
+	// The app can have events for longer than ctx lasts.
+	alive, stopProgress := context.WithCancel(context.WithoutCancel(ctx))
+	var progressing sync.WaitGroup
+	progressing.Go(func() { p.keepInProgress(alive) })
 	drained := make(chan struct{})
 	subscription.SetClosedHandler(func(string) { close(drained) })
 	return func() {
@@ -72,6 +77,8 @@ func (d *driver) subscribeToPush(ctx context.Context, topic string, ordered bool
 			}
 		}
 		p.wait()
+		stopProgress()
+		progressing.Wait()
 		d.flush()
 	}, nil
 }
@@ -83,7 +90,7 @@ func (d *driver) createPushConsumer(js nats.JetStreamContext, stream, topic stri
 	if err != nil {
 		return nil, fmt.Errorf("create the consumer: %w", err)
 	}
-	config := jetstream.ConsumerConfig{DeliverGroup: s.QueueGroupName, AckPolicy: ackPolicies[s.AckPolicy], MaxDeliver: s.MaxDeliver}
+	config := jetstream.ConsumerConfig{DeliverGroup: s.QueueGroupName, AckPolicy: ackPolicies[s.AckPolicy], MaxDeliver: s.MaxDeliver, AckWait: created.Config.AckWait}
 	return &jetstream.ConsumerInfo{Name: created.Name, Config: config}, nil
 }
 
@@ -95,8 +102,15 @@ type pushSession struct {
 	handler    contrib.Handler
 	parallel   bool
 	blockedLog rate.Sometimes
-	// handling has a reader for each event in the handler.
+	// handling has a reader for each received event that is not done.
 	handling sync.RWMutex
+	// previous is closed when the last received event is done. It is nil before the first, and only receive uses it.
+	previous chan struct{}
+
+	// mu is also held while a response is sent, so that the last one about an event counts.
+	mu sync.Mutex
+	// held has the received events that have no response yet.
+	held map[*nats.Msg]bool
 }
 
 // watch subscribes again when the server has lost the consumer, which a push consumer does not tell its subscribers.
@@ -120,18 +134,45 @@ func (p *pushSession) watch(ctx context.Context, stream, name string) {
 	}
 }
 
-// receive gets one event after the other from the client. The server's maxAckPending limits the parallel ones.
+// keepInProgress tells the server again and again not to send the held events to anybody else.
+func (p *pushSession) keepInProgress(ctx context.Context) {
+	for backoff.Sleep(ctx, cmp.Or(p.config.AckWait, standardAckWait)/5) {
+		p.mu.Lock()
+		for m := range p.held {
+			_ = m.InProgress() // without a connection, the next one counts
+		}
+		p.mu.Unlock()
+	}
+}
+
+// receive gets one event after the other from the client. It returns at once, so that the events behind a slow one are
+// kept in progress too. The server's maxAckPending limits their number.
 func (p *pushSession) receive(ctx context.Context, m *nats.Msg) {
-	if p.parallel {
-		go p.handle(ctx, m)
+	p.handling.RLock()
+	if p.config.AckPolicy == jetstream.AckNonePolicy && !p.parallel { // the server neither limits nor repeats these events
+		defer p.handling.RUnlock()
+		p.handle(ctx, m)
 		return
 	}
-	p.handle(ctx, m)
+	if p.config.AckPolicy != jetstream.AckNonePolicy {
+		p.mu.Lock()
+		p.held[m] = true
+		p.mu.Unlock()
+	}
+	previous := p.previous
+	done := make(chan struct{})
+	p.previous = done
+	go func() {
+		defer p.handling.RUnlock()
+		defer close(done)
+		if previous != nil && !p.parallel {
+			<-previous
+		}
+		p.handle(ctx, m)
+	}()
 }
 
 func (p *pushSession) handle(ctx context.Context, m *nats.Msg) {
-	p.handling.RLock()
-	defer p.handling.RUnlock()
 	err := ctx.Err()
 	if err == nil {
 		err = p.handler(ctx, newMessage(m.Subject, m.Data, m.Header))
@@ -148,6 +189,9 @@ func (p *pushSession) handle(ctx context.Context, m *nats.Msg) {
 	if about, unknown := m.Metadata(); unknown == nil && err != nil {
 		p.warnIfGivenUp(p.config.MaxDeliver, m.Subject, about.Sequence.Stream, about.NumDelivered)
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.held, m)
 	// If a response is lost, the event arrives again after ackWait.
 	switch {
 	case p.config.AckPolicy == jetstream.AckNonePolicy:

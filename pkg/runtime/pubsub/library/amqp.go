@@ -106,6 +106,7 @@ type amqpDriver struct {
 // Init implements contrib.PubSub.
 func (d *amqpDriver) Init(ctx context.Context, m contrib.Metadata) error {
 	d.metadata = m
+	d.Durable = true // a broker may lose other events in its restart
 	if err := kitmetadata.DecodeMetadata(m.Properties, &d.amqpSettings); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func limited(settings map[string]string, setting string, standard int) pubsub.Be
 
 // SNSSQS describes pubsub.aws.snssqs. All topics share one queue, which sends an event again after its visibility
 // time-out. By default, the driver deletes an event at its tenth delivery.
-var SNSSQS = Description{newBatcher: newSNSBatcher, subscribe: subscribeSQS, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var SNSSQS = Description{newBatcher: newSNSBatcher, afterInit: addReceipts, subscribe: subscribeSQS, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	if pubsub.Setting(settings, "sqsDeadLettersQueueName") == "" {
 		setDefaults(settings, map[string]string{"messageRetryLimit": "2147483647"})
 	}
@@ -99,7 +99,7 @@ var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"},
 var serviceBusCredentialField = unexported.Declare[azcore.TokenCredential](azurelogin.ServiceBusPath,
 	unexported.MadeBy(queues.NewAzureServiceBusQueues), unexported.MadeBy(topics.NewAzureServiceBusTopics))
 
-func bindServiceBus(ctx context.Context, driver any) {
+func bindServiceBus(ctx context.Context, driver contrib.PubSub, _ map[string]string) {
 	azurelogin.BindServiceBus(ctx, driver, serviceBusCredentialField)
 }
 

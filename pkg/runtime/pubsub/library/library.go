@@ -45,7 +45,7 @@ type Description struct {
 	// newBatcher adds a bulk publish to an open driver that has none. It may be nil.
 	newBatcher func(contrib.PubSub) batcher
 	// afterInit corrects a driver that has just opened. It gets the context of Init, and may be nil.
-	afterInit func(ctx context.Context, driver any)
+	afterInit func(ctx context.Context, driver contrib.PubSub, settings map[string]string)
 	// subscribe replaces the driver's Subscribe. It may be nil.
 	subscribe func(context.Context, contrib.PubSub, contrib.SubscribeRequest, contrib.Handler) error
 }
@@ -112,7 +112,7 @@ func (d *driver) open(ctx context.Context, driver contrib.PubSub) error {
 		return err
 	}
 	if d.description.afterInit != nil {
-		d.description.afterInit(ctx, driver)
+		d.description.afterInit(ctx, driver, d.metadata.Properties)
 	}
 	return nil
 }

@@ -141,10 +141,3 @@ func (b *snsBatcher) send(ctx context.Context, target *sns.PublishInput, entries
 		errs[i] = contrib.NewRetriableError(result)
 	}
 }
-
-// subscribeSQS makes the driver forget which queues and subscriptions it has created, because they may be gone.
-func subscribeSQS(ctx context.Context, driver contrib.PubSub, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	sqsQueuesField.Clear(driver)
-	clear(*snsSubscriptionsField.Of(driver))
-	return driver.Subscribe(ctx, req, handler)
-}

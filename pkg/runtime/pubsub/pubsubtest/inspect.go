@@ -27,6 +27,7 @@ func Inspect(t *testing.T, spec component.Spec) {
 	spec.Name = "pubsub"
 	for name, test := range map[string]func(*testing.T, component.Spec){
 		"events wait until they are purged":       waitAndPurge,
+		"a stopped subscriber is removed":         unsubscribe,
 		"failing events are shown and purged":     failAndPurge,
 		"dead letters go to the app that failed":  replay,
 		"an id that is also a position":           replayAmbiguous,
@@ -139,6 +140,25 @@ func waitAndPurge(t *testing.T, spec component.Spec) {
 	b.wait(t, "/"+topic, 4)
 	a.awaitCounts(t, 0, 0)
 	a.wait(t, "/"+topic, 1)
+}
+
+func unsubscribe(t *testing.T, spec component.Spec) {
+	const topic = "look.u"
+	stays, gone := startWith(t, "stays", spec, "", to(topic)), startWith(t, "gone", spec, "", to(topic))
+	stays.receive(t)()
+	gone.receive(t)()
+	stays.publish(t, topic, 3)
+	remove := topicapi.Unsubscribe{Topic: topic, Consumer: "gone"}
+	require.EqualValues(t, 3, callOperator[topicapi.Purged](t, stays, "/pubsub/unsubscribe", remove).Removed)
+	left := callOperator[topicapi.Listing](t, stays, "/pubsub?topic="+topic, nil).Subscriptions
+	require.Len(t, left, 1)
+	require.Equal(t, "stays", left[0].Consumer)
+	require.Equal(t, http.StatusNotFound, stays.request(t.Context(), "/pubsub/unsubscribe", remove).Code)
+
+	stays.receive(t)
+	stays.wait(t, "/"+topic, 3)
+	own := topicapi.Unsubscribe{Topic: topic, Consumer: "stays"}
+	require.Equal(t, http.StatusConflict, stays.request(t.Context(), "/pubsub/unsubscribe", own).Code)
 }
 
 func failAndPurge(t *testing.T, spec component.Spec) {
@@ -305,6 +325,7 @@ func refusals(t *testing.T, spec component.Spec) {
 		{"/pubsub/events?topic=look.secret&consumer=trusted", nil, http.StatusForbidden, "not allowed"},
 		{"/pubsub/events?topic=look.s&of=dead-letters", nil, http.StatusForbidden, "look.s-dead is not allowed"},
 		{"/pubsub/purge", topicapi.Purge{Topic: "look.secret"}, http.StatusForbidden, "not allowed"},
+		{"/pubsub/unsubscribe", topicapi.Unsubscribe{Topic: "look.secret", Consumer: "trusted"}, http.StatusForbidden, "not allowed"},
 		{"/pubsub/replay", topicapi.Replay{Topic: "look.s"}, http.StatusForbidden, "look.s-dead is not allowed"},
 		{"/pubsub/purge", topicapi.Purge{}, http.StatusNotFound, "topic is empty"},
 		{"/absent/events?topic=look.s", nil, http.StatusNotFound, "not found"},

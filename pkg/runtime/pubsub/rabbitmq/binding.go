@@ -112,6 +112,9 @@ func (b *binding) configure(properties map[string]string) error {
 	if err := kitmetadata.DecodeMetadata(properties, s); err != nil {
 		return err
 	}
+	if broker.Setting(properties, "durable") == "" { // Dapr's default is false, which loses the messages in a restart of the server
+		s.Durable = !s.Exclusive && !s.DeleteWhenUnused
+	}
 	switch {
 	case s.Host == "" || s.QueueName == "":
 		return errors.New("metadata host and queueName are required")

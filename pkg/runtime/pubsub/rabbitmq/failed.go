@@ -122,11 +122,7 @@ type mover struct {
 
 type moverChannel struct {
 	channel
-	returned chan amqp.Return
-
-	mu sync.Mutex
-	// counts has, by queue, how many messages the server has returned.
-	counts map[string]int
+	returns *returns
 }
 
 // store returns nil when the queue has the message. It goes on after ctx has ended.
@@ -137,13 +133,13 @@ func (m *mover) store(ctx context.Context, queue string, message amqp.Publishing
 	if err != nil {
 		return err
 	}
-	before := c.returns(queue)
+	before := c.returns.count("", queue)
 	confirmation, err := c.PublishWithDeferredConfirmWithContext(ctx, "", queue, true, false, message)
 	if err != nil {
 		return err
 	}
 	err = c.stored(ctx, confirmation)
-	if c.returns(queue) > before { // a return comes before its confirmation
+	if c.returns.count("", queue) > before {
 		return fmt.Errorf("somebody has deleted the queue %s", queue)
 	}
 	return err
@@ -159,17 +155,6 @@ func (m *mover) open(ctx context.Context) (*moverChannel, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The client stops reading while the buffer is full. Each held event can add one return.
-	m.current = &moverChannel{channel: c, returned: c.NotifyReturn(make(chan amqp.Return, 2000)), counts: make(map[string]int)}
+	m.current = &moverChannel{channel: c, returns: c.watchReturns()}
 	return m.current, nil
-}
-
-// returns counts the messages for the queue that the server has returned so far.
-func (c *moverChannel) returns(queue string) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for range len(c.returned) {
-		c.counts[(<-c.returned).RoutingKey]++
-	}
-	return c.counts[queue]
 }

@@ -22,24 +22,23 @@ const (
 	maxHeader = 8192
 )
 
-var errRefused = errors.New("the server has refused the event")
+var (
+	errRefused  = errors.New("the server has refused the event")
+	errUnrouted = errors.New("no queue gets the events of the topic")
+)
 
 // outgoing is an event on its way to the server.
 type outgoing struct {
 	amqp.Publishing
 	key string
-	err error
+	// mandatory says that the result is errUnrouted if no queue gets the event.
+	mandatory bool
+	err       error
 }
 
 // Publish implements contrib.PubSub.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
 	return d.publishOne(ctx, req.Topic, d.newOutgoing(req.Data, req.Metadata, req.Metadata))
-}
-
-// PublishDeadLetter is Publish without the options in the metadata, such as the time to live and the routing key. They
-// were meant for the event's first topic.
-func (d *driver) PublishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error {
-	return d.publishOne(ctx, req.Topic, d.newOutgoing(req.Data, nil, req.Metadata))
 }
 
 func (d *driver) publishOne(ctx context.Context, topic string, event *outgoing) error {
@@ -134,10 +133,14 @@ func (d *driver) publish(ctx context.Context, topic string, events []*outgoing) 
 func (d *driver) pipeline(ctx context.Context, topic string, events []*outgoing) {
 	o, err := d.open(ctx, topic)
 	var sent []*amqp.DeferredConfirmation
+	returned := 0
+	if err == nil {
+		returned = o.returns.count(topic, "")
+	}
 	for err == nil && len(sent) < len(events) {
 		next := events[len(sent)]
 		var confirmation *amqp.DeferredConfirmation
-		confirmation, err = o.PublishWithDeferredConfirmWithContext(ctx, topic, next.key, false, false, next.Publishing)
+		confirmation, err = o.PublishWithDeferredConfirmWithContext(ctx, topic, next.key, next.mandatory, false, next.Publishing)
 		if err != nil {
 			err = o.explain(ctx, err)
 			break
@@ -148,6 +151,9 @@ func (d *driver) pipeline(ctx context.Context, topic string, events []*outgoing)
 		event.err = err
 		if i < len(sent) {
 			event.err = o.explain(ctx, o.stored(ctx, sent[i]))
+		}
+		if event.mandatory && event.err == nil && o.returns.count(topic, "") > returned {
+			event.err = errUnrouted
 		}
 	}
 }
@@ -170,6 +176,7 @@ func (c channel) stored(ctx context.Context, confirmation *amqp.DeferredConfirma
 // outlet is the channel on which all topics are published.
 type outlet struct {
 	channel
+	returns *returns
 	// ended is closed with the channel. Then reason is what the server has said, or nil.
 	ended  chan struct{}
 	reason *amqp.Error
@@ -225,7 +232,7 @@ func (d *driver) openOutlet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o := &outlet{channel: c, ended: make(chan struct{})}
+	o := &outlet{channel: c, returns: c.watchReturns(), ended: make(chan struct{})}
 	closed := c.NotifyClose(make(chan *amqp.Error, 1))
 	go func() {
 		defer close(o.ended)

@@ -94,7 +94,7 @@ func (d *driver) declareTopic(ctx context.Context, p *pool, topic string) error 
 			return explainMissing(c.ExchangeDeclarePassive(topic, d.ExchangeKind, false, false, false, false, nil), "exchange", topic)
 		})
 	}
-	err := p.declareExchange(ctx, d.log, topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused)
+	err := p.declareExchange(ctx, d.log, topic, d.ExchangeKind, d.Durable, !d.permanenceChosen)
 	if d.ExchangeKind == consistentHash && err != nil {
 		return fmt.Errorf("declare the exchange %s, which needs the server's plugin rabbitmq_consistent_hash_exchange: %w", topic, err)
 	}
@@ -211,7 +211,7 @@ func (s *session) bind(req contrib.SubscribeRequest) error {
 func (s *session) declareDeadLetters(ctx context.Context) error {
 	exchange := deadLetterExchange(s.queue)
 	queue := deadLetterQueue(s.queue)
-	if err := s.receiving.declareExchange(ctx, s.log, exchange, amqp.ExchangeFanout, true, s.DeletedWhenUnused); err != nil {
+	if err := s.receiving.declareExchange(ctx, s.log, exchange, amqp.ExchangeFanout, true, !s.permanenceChosen); err != nil {
 		return err
 	}
 	plain := queueForm{durable: true, autoDelete: s.DeletedWhenUnused, args: amqp.Table{}}

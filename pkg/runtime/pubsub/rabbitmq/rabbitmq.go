@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
 )
 
@@ -35,6 +36,8 @@ type driver struct {
 	renewer     *renewer
 	// resending is held while events are sent again after the server has refused one of them.
 	resending sync.Mutex
+	// unrouted has, as keys, the topics whose unroutedQueue this driver has declared.
+	unrouted sync.Map
 
 	mu     sync.Mutex
 	outlet *outlet
@@ -46,7 +49,7 @@ func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
 func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
-	d.settings, err = readSettings(m.Properties)
+	d.settings, err = readSettings(m.Properties, broker.HasTemporaryConsumer(ctx))
 	if err != nil {
 		return err
 	}
@@ -75,7 +78,8 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 		return err
 	}
 	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
-	keepsQueues := !d.DeletedWhenUnused || d.QueueDeclareMode == passiveMode
+	// By default, a queue can still be one that Dapr or an earlier release has declared, which ends without a consumer.
+	keepsQueues := d.permanenceChosen || d.QueueDeclareMode == passiveMode
 	b.Durable = keepsQueues && !d.AutoAck
 	if !d.RequeueInFailure {
 		// The sidecar makes the declared retries. So the event is rejected from its own queue, to which

@@ -237,6 +237,10 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 	if s.QueueDeclareMode == declareMode {
 		running.Go(func() { s.keepBound(ctx, req) })
 	}
+	if !s.exclusive {
+		// The client cannot interrupt a request, so the end of the session does not wait for this goroutine.
+		go s.routeDeadLetters(ctx)
+	}
 	// The block reads lost only when the app has room for an event, and a queue without a consumer can expire meanwhile.
 	restart := func() {
 		if s.channel.conn.IsClosed() {

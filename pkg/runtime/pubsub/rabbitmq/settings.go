@@ -67,20 +67,25 @@ type settings struct {
 
 	// expiration is the TTL of events without one, in milliseconds. It may be empty.
 	expiration string
+	// permanenceChosen says that the user has set DeletedWhenUnused to false. Otherwise exchanges are auto-delete, because
+	// Dapr's sidecars cannot use others by default. An exchange has no events, and stays while a queue is bound to it.
+	permanenceChosen bool
 	// prefetchChosen says that the user has set PrefetchCount.
 	prefetchChosen bool
 	// ignored names the settings that only the owner of a passive queue can apply.
 	ignored []string
 }
 
-func readSettings(properties map[string]string) (settings, error) {
+// readSettings decodes the properties. isTemporary says that the consumerID ends with this sidecar, as {uuid} does.
+func readSettings(properties map[string]string, isTemporary bool) (settings, error) {
 	s := settings{
 		Hostname: "localhost", HeartBeat: 10 * time.Second, ExchangeKind: amqp.ExchangeFanout,
-		Durable: true, DeletedWhenUnused: true, DeliveryMode: amqp.Persistent, PublisherConfirm: true,
+		Durable: true, DeletedWhenUnused: isTemporary, DeliveryMode: amqp.Persistent, PublisherConfirm: true,
 	}
 	if err := kitmetadata.DecodeMetadata(properties, &s); err != nil {
 		return s, err
 	}
+	s.permanenceChosen = !s.DeletedWhenUnused && pubsub.Setting(properties, "deletedWhenUnused") != ""
 	s.ExchangeDeclareMode = strings.ToLower(cmp.Or(s.ExchangeDeclareMode, declareMode))
 	s.QueueDeclareMode = strings.ToLower(cmp.Or(s.QueueDeclareMode, declareMode))
 	if s.QueueDeclareMode == passiveMode {

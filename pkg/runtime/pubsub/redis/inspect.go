@@ -215,13 +215,50 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 	}
 	for {
 		ids, err := pendingAfter(ctx, d.client, s, pubsub.Position{}, end, page)
-		if err != nil || len(ids) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(ids) == 0 {
+			d.trimAfterDrop(ctx, topic)
+			return nil
 		}
 		if err := d.client.XAck(ctx, topic, s.Consumer, ids...).Err(); err != nil {
 			return err
 		}
 	}
+}
+
+// Unsubscribe implements pubsub.Inspector.
+func (d *driver) Unsubscribe(ctx context.Context, s pubsub.Subscriber) error {
+	if err := d.removeReader(ctx, s.Topic, s.Consumer); err != nil {
+		return err
+	}
+	d.trimAfterDrop(ctx, s.Topic)
+	return nil
+}
+
+// trimAfterDrop frees the memory of events that the user has dropped. No acknowledgement would, and other topics may need it.
+func (d *driver) trimAfterDrop(ctx context.Context, topic string) {
+	if d.retentionChosen {
+		return
+	}
+	used, limit := d.memory(ctx, topic)
+	_, err := d.trim(ctx, topic, historyBytes, isShort(used, limit))
+	d.warnOfTrim(ctx, topic, err)
+}
+
+// Release implements pubsub.Inspector.
+func (d *driver) Release(ctx context.Context, topic string, at pubsub.Position) error {
+	if d.retentionChosen {
+		return nil
+	}
+	all, err := d.readersOf(ctx, topic)
+	if err != nil || len(all.groups)+len(all.broadcasts) > 0 {
+		return err
+	}
+	err = d.client.XDel(ctx, topic, fmt.Sprintf("%d-%d", at.Major, at.Minor)).Err()
+	d.warnOfTrim(ctx, topic, err) // an account without XDEL can still replay
+	return nil
 }
 
 // noteKey can be neither a topic nor the key of an app, whose id comes before the first ||.

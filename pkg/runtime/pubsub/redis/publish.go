@@ -14,17 +14,14 @@ import (
 
 var _ contrib.BulkPublisher = (*driver)(nil)
 
-// maxTrimmed is the most entries that trimScript removes. The script reads them, and blocks the server meanwhile.
+// maxTrimmed is the most entries that addScript removes. The script reads them, and blocks the server meanwhile.
 const maxTrimmed = 100
 
-// trimScript is XTRIM with MINID, also for servers before Redis 6.2. It takes the newest ID to remove, and maxTrimmed.
-const trimScript = `local removed = #redis.call("XRANGE", KEYS[1], "-", ARGV[1], "COUNT", ARGV[2])
+// addScript is XADD with MINID for servers before Redis 6.2, such as Azure Cache for Redis. It takes the newest ID to
+// remove, maxTrimmed, and the values of the entry.
+const addScript = `local removed = #redis.call("XRANGE", KEYS[1], "-", ARGV[1], "COUNT", ARGV[2])
 if removed > 0 then redis.call("XTRIM", KEYS[1], "MAXLEN", redis.call("XLEN", KEYS[1]) - removed) end
-`
-
-// addScript is XADD with MINID for servers before Redis 6.2, such as Azure Cache for Redis. It takes the arguments of
-// trimScript, and the values of the entry.
-const addScript = trimScript + `return redis.call("XADD", KEYS[1], "*", unpack(ARGV, 3))`
+return redis.call("XADD", KEYS[1], "*", unpack(ARGV, 3))`
 
 // Publish returns when the server has the event.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
@@ -34,7 +31,7 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 		err = add(ctx, d.client, entry, true).Err()
 	}
 	if err != nil {
-		return fmt.Errorf("add to the stream: %w", err)
+		return addError(err)
 	}
 	return nil
 }
@@ -50,7 +47,7 @@ func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishReques
 		if command.Val() != "" {
 			continue
 		}
-		err = fmt.Errorf("add to the stream: %w", command.Err())
+		err = addError(command.Err())
 		response.FailedEntries = append(response.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: req.Entries[i].EntryId, Error: err})
 	}
 	return response, err

@@ -14,13 +14,16 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	library "github.com/dapr/components-contrib/pubsub/redis"
 	"github.com/dapr/kit/logger"
+	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -33,6 +36,10 @@ type driver struct {
 	reader *reader
 	// lacksMinID says that the server is too old to trim a stream by age.
 	lacksMinID atomic.Bool
+	// temporary is nil unless the consumerID ends with this sidecar.
+	temporary *temporaryGroups
+
+	trimWarning, unreadWarning rate.Sometimes
 
 	mu sync.Mutex
 	// unreleased has, by topic, the consumers of sessions that could not release their events.
@@ -41,7 +48,7 @@ type driver struct {
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{log: l, unreleased: make(map[string][]string)}
+	return &driver{log: l, unreleased: make(map[string][]string), trimWarning: rate.Sometimes{Interval: time.Hour}, unreadWarning: rate.Sometimes{Interval: time.Hour}}
 }
 
 // Init connects to the server.
@@ -63,6 +70,9 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 		return fmt.Errorf("connect to Redis at %s: %w", d.client.Settings.Host, err)
 	}
 	d.client.WatchMemory(ctx, redisclient.Contents{Name: "topics with their undelivered events"})
+	if broker.HasTemporaryConsumer(ctx) {
+		d.holdTemporaryGroups(ctx)
+	}
 	d.reader, err = newReader(ctx, d.log, connection)
 	return err
 }
@@ -72,6 +82,10 @@ func (d *driver) MaxInFlight() int { return d.client.MaxInFlight() }
 
 // Close closes the connections.
 func (d *driver) Close() (err error) {
+	if d.temporary != nil {
+		d.temporary.stop()
+		defer d.temporary.renewing.Wait()
+	}
 	if d.reader != nil {
 		err = d.reader.close()
 	}
@@ -95,7 +109,7 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 		b.Parallel = 1
 		b.ParallelSetting = contrib.ConcurrencyKey
 	}
-	if d.interval > 0 { // as in the library
+	if d.timeoutChosen && d.interval > 0 { // a redeliverInterval of 0 lifts the limit, as in the library
 		b.TimeLimit = d.timeout
 	}
 	return b

@@ -317,13 +317,13 @@ func TestRedisCountsTheEventsOfAStoppedApp(t *testing.T) {
 	requireCounts(4, 0)
 }
 
-func TestABroadcastStoresNothing(t *testing.T) {
+func TestABroadcastLeavesNothing(t *testing.T) {
 	t.Parallel()
 	d := open(t, servers.Redis(t), "1m")
 	events, end, err := d.Behaviour().Broadcast(contrib.SubscribeRequest{Topic: "t"}).Receive(t.Context())
 	require.NoError(t, err)
 	defer end()
-	require.Empty(t, d.client.Keys(t.Context(), "*").Val())
+	require.Equal(t, []string{holdsKey("t")}, d.client.Keys(t.Context(), "*").Val())
 	publish(t, d, "x")
 	for event, err := range events {
 		require.NoError(t, err)
@@ -333,6 +333,8 @@ func TestABroadcastStoresNothing(t *testing.T) {
 	groups, err := d.client.XInfoGroups(t.Context(), "t").Result()
 	require.NoError(t, err)
 	require.Empty(t, groups)
+	end()
+	require.Equal(t, []string{"t"}, d.client.Keys(t.Context(), "*").Val())
 }
 
 func TestABroadcastNoticesATrimmedStream(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -35,9 +36,11 @@ type session struct {
 	tail *tail
 	// reclaimWanted has a value if other consumers may have events.
 	reclaimWanted chan struct{}
-	// trimWanted has a value if the stream may have acknowledged entries. It is nil for a topic of the app.
-	trimWanted  chan struct{}
-	trimWarning sync.Once
+	// internal says that only sidecars read the topic, so it keeps no history.
+	internal bool
+	// trimWanted has a value if it is time to trim the stream, and untrimmed counts the bytes acknowledged since the last time.
+	trimWanted chan struct{}
+	untrimmed  atomic.Int64
 
 	postponed *delay.Queue[entry]
 	held      sync.Map // the IDs of the events that the session has read, and that are not settled
@@ -76,8 +79,7 @@ func (d *driver) ReceiveAndTrim(ctx context.Context, req contrib.SubscribeReques
 	if err != nil {
 		return nil, nil, err
 	}
-	s.trimWanted = make(chan struct{}, 1)
-	goroutine.Wake(s.trimWanted) // An earlier session may have left entries.
+	s.internal = true
 	events, end = s.start(ctx, false)
 	return events, end, nil
 }
@@ -121,7 +123,8 @@ func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pu
 		return deliver(ctx, all, err)
 	}
 	repeat(alive, s.heartbeat)
-	if s.trimWanted != nil {
+	if s.internal || !s.retentionChosen {
+		goroutine.Wake(s.trimWanted) // An earlier session may have left entries.
 		repeat(ctx, s.trimLater)
 	}
 	catchUp := sync.OnceValue(func() error {
@@ -159,13 +162,22 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 	_, err = send(ctx, d.reader.commands, server, func(p redis.Pipeliner) *redis.StatusCmd {
 		return p.XGroupCreateMkStream(ctx, req.Topic, d.consumerID, "0")
 	})
-	if err != nil && !redis.HasErrorPrefix(err, "BUSYGROUP") {
+	exists := err == nil || redis.HasErrorPrefix(err, "BUSYGROUP")
+	if isOutOfMemory(err) { // A full server refuses the command even for an existing group, which must read to make room.
+		_, missing := d.group(ctx, pubsub.Subscriber{Topic: req.Topic, Consumer: d.consumerID})
+		exists = missing == nil
+	}
+	if !exists {
 		d.reader.noteFailure(ctx)
 		return nil, fmt.Errorf("create the consumer group %s: %w", d.consumerID, err)
 	}
+	if d.temporary != nil {
+		d.temporary.topics.Store(req.Topic, nil)
+		d.renewHold(ctx, req.Topic, d.consumerID, "")
+	}
 	return &session{
 		driver: d, server: server, topic: req.Topic, group: d.consumerID, name: d.consumerID + "-" + uuid.NewString(),
-		batch:         d.batchOf(req),
+		batch: d.batchOf(req), trimWanted: make(chan struct{}, 1),
 		reclaimWanted: make(chan struct{}, 1), postponed: delay.New[entry](), memory: eventmemory.Of(ctx),
 	}, nil
 }
@@ -177,7 +189,6 @@ func (d *driver) batchOf(req contrib.SubscribeRequest) int {
 
 func (s *session) acknowledge(ctx context.Context, ids ...string) error {
 	_, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.IntCmd { return p.XAck(ctx, s.topic, s.group, ids...) })
-	goroutine.Wake(s.trimWanted)
 	return err
 }
 
@@ -185,7 +196,8 @@ func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.D
 	id := e.id
 	failures := e.failures
 	converted := message(s.topic, m)
-	s.memory.Arrived(len(converted.Data))
+	size := len(converted.Data)
+	s.memory.Arrived(size)
 	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
 	if s.tail != nil {
 		return &pubsub.Delivery{NewMessage: converted, ID: id}
@@ -204,6 +216,7 @@ func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.D
 				return err
 			}
 			s.held.Delete(id)
+			s.noteAcknowledged(size)
 			return nil
 		},
 		Postpone: func(pause time.Duration) error {

@@ -22,20 +22,26 @@ const (
 // settings holds the component's pub/sub options. Package redisclient reads the connection options.
 type settings struct {
 	consumerID string
-	// timeout and interval are processingTimeout and redeliverInterval.
+	// timeout and interval are processingTimeout and redeliverInterval. Unless timeoutChosen, timeout is that of Dapr's
+	// sidecars, and limits only how long those may keep an event.
 	timeout, interval time.Duration
+	timeoutChosen     bool
 	// concurrency and queueDepth are 0 unless the user has chosen them.
 	concurrency, queueDepth int
 	mode                    contrib.ConcurrencyMode
 	// maxLen and ttl are maxLenApprox and streamTTL. 0 means no limit.
 	maxLen int
 	ttl    time.Duration
+	// retentionChosen says that the user has set one of them, so the driver deletes no event of an app by itself.
+	retentionChosen bool
 }
 
 // decode returns the settings of the broker, and the properties that are left for the connection.
 func decode(properties map[string]string) (s settings, connection map[string]string, err error) {
 	s.consumerID = pubsub.Setting(properties, contrib.RuntimeConsumerIDKey)
 	s.mode = contrib.ConcurrencyMode(pubsub.Setting(properties, contrib.ConcurrencyKey))
+	s.timeoutChosen = pubsub.Setting(properties, "processingTimeout") != ""
+	s.retentionChosen = pubsub.Setting(properties, "maxLenApprox") != "" || pubsub.Setting(properties, "streamTTL") != ""
 	connection = maps.Clone(properties)
 	remove := func(field string) { // the client would refuse some values that are valid here
 		maps.DeleteFunc(connection, func(name, _ string) bool { return strings.EqualFold(name, field) })

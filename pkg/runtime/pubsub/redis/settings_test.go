@@ -88,10 +88,10 @@ func TestWhatTheBlockIsTold(t *testing.T) {
 		setting  string
 		limit    time.Duration
 	}{
-		{nil, 10, "", time.Minute},
+		{nil, 10, "", 0},
 		{map[string]string{"concurrency": "3", "processingTimeout": "5s"}, 3, "concurrency", 5 * time.Second},
-		{map[string]string{"concurrencyMode": "single"}, 1, "concurrencyMode", time.Minute},
-		{map[string]string{"concurrencyMode": "parallel", "redeliverInterval": "0"}, 10, "", 0},
+		{map[string]string{"concurrencyMode": "single"}, 1, "concurrencyMode", 0},
+		{map[string]string{"concurrencyMode": "parallel", "processingTimeout": "5s", "redeliverInterval": "0"}, 10, "", 0},
 	} {
 		s, _, err := decode(tt.settings)
 		require.NoError(t, err)

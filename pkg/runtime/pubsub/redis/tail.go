@@ -4,15 +4,20 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// tail reads a stream with XREAD, which stores nothing in Redis.
+// tail reads a stream with XREAD, and has no group. While it reads, a hold keeps its unread events from being trimmed.
 type tail struct {
 	driver *driver
 	req    contrib.SubscribeRequest
@@ -39,6 +44,7 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, 
 	if t.after != newest && t.isTrimmed(ctx, server) {
 		d.log.Warnf("this replica may have missed events of the topic %s, because the stream was trimmed beyond the position of its broadcast subscription", t.req.Topic)
 	}
+	progress := t.hold(ctx)
 	return func(yield func(*pubsub.Delivery, error) bool) {
 		for ctx.Err() == nil {
 			all, err := s.readNew(ctx)
@@ -50,12 +56,62 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, 
 				event := all[i]
 				all[i] = nil // A settled event must not stay in memory for the rest of its batch.
 				t.after = event.ID
+				progress.advance(event)
 				if !yield(event, nil) {
 					return
 				}
 			}
 		}
-	}, func() {}, nil
+	}, progress.release, nil
+}
+
+// tailHold tells those who trim the stream how far a tail has read.
+type tailHold struct {
+	after atomic.Pointer[string]
+	// unreported counts the bytes since moved last got a value. Only the reader uses it.
+	unreported int
+	moved      chan struct{}
+	// release removes the hold.
+	release func()
+}
+
+// hold writes the tail's position, and keeps it current until the result is released.
+func (t *tail) hold(ctx context.Context) *tailHold {
+	d := t.driver
+	name := "broadcast-" + uuid.NewString()
+	h := &tailHold{moved: make(chan struct{}, 1)}
+	h.after.Store(new(t.after))
+	d.renewHold(ctx, t.req.Topic, name, t.after)
+	var renewing sync.WaitGroup
+	released := make(chan struct{})
+	renewing.Go(func() {
+		for {
+			select {
+			case <-h.moved:
+			case <-time.After(renewInterval):
+			case <-released:
+				return
+			}
+			d.renewHold(ctx, t.req.Topic, name, *h.after.Load())
+		}
+	})
+	h.release = sync.OnceFunc(func() {
+		close(released)
+		renewing.Wait()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
+		defer cancel()
+		_ = d.client.HDel(ctx, holdsKey(t.req.Topic), name).Err() // otherwise it expires
+	})
+	return h
+}
+
+func (h *tailHold) advance(event *pubsub.Delivery) {
+	h.after.Store(new(event.ID))
+	h.unreported += len(event.Data)
+	if h.unreported >= trimBytes {
+		h.unreported = 0
+		goroutine.Wake(h.moved)
+	}
 }
 
 // isTrimmed reports whether the stream has lost the entry at the position, and all before it. The next read reports an error.

@@ -26,7 +26,8 @@ func TestTrimKeepsWhatAnyGroupNeeds(t *testing.T) {
 	leaves := func(want int64, command ...any) {
 		t.Helper()
 		require.NoError(t, d.client.Do(ctx, command...).Err())
-		require.NoError(t, s.trim(ctx))
+		_, err := s.trim(ctx, "t", 0, false)
+		require.NoError(t, err)
 		require.Equal(t, want, d.client.XLen(ctx, "t").Val())
 	}
 	for i := range 250 { // from 1-0 to 125-1

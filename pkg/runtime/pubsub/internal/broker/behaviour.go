@@ -26,8 +26,8 @@ type Behaviour struct {
 	// app is down can then unsubscribe, and leave the events to other instances of the app.
 	Durable bool
 	// IgnoresKnownIDs says that the broker deduplicates: it drops a CloudEvent if the topic has had an event with the
-	// same source and ID. The sidecar then gives a dead letter a new ID. Otherwise the broker would drop the dead
-	// letter as a duplicate when the app publishes it to the original topic again.
+	// same source, ID and content. The sidecar then gives a dead letter a new ID. Otherwise the broker would drop the
+	// dead letter as a duplicate when the app publishes it to the original topic again.
 	IgnoresKnownIDs bool
 	// KeepsOrder says that the driver can deliver events in the order of their topic. Without KeepsOrder, the sidecar
 	// refuses a subscription that has the metadata orderedBy.

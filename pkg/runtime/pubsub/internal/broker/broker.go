@@ -54,6 +54,8 @@ type Broker struct {
 	// broadcastConflict names the setting of the component that contradicts a broadcast subscription, or is nil.
 	broadcastConflict error
 	observe           Observer
+	// room is nil unless the driver is a RoomMaker.
+	room *roomGate
 	Behaviour
 }
 
@@ -80,6 +82,9 @@ type Options struct {
 func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Options) (*Broker, error) {
 	// The consumer ID defaults to the app ID, so that the instances of an app share the app's events.
 	properties := WithDefaults(spec.Metadata, map[string]string{contrib.RuntimeConsumerIDKey: o.AppID})
+	if spec.TemporaryConsumer {
+		ctx = WithTemporaryConsumer(ctx)
+	}
 	if err := driver.Init(ctx, contrib.Metadata{Base: contribmetadata.Base{Name: spec.Name, Properties: properties}}); err != nil {
 		component.CloseFailed(driver)
 		return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
@@ -113,6 +118,9 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 	}
 	if spec.Namespaced {
 		br.addNamespace(spec, o)
+	}
+	if maker, ok := driver.(RoomMaker); ok {
+		br.room = &roomGate{maker: maker, prefix: br.Prefix, topics: make(map[string]topicRoom)}
 	}
 	return br, nil
 }

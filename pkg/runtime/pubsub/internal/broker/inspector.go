@@ -13,9 +13,9 @@ import (
 )
 
 // Inspector is implemented by drivers that can list and count the events in their broker, for the CLI and the dashboard
-// (package topicapi). The methods are called concurrently, and must return when their context ends. Only Purge changes
-// what a subscriber gets. The driver's Publish must store the metadata OriginKey, which says where a dead letter has
-// failed, and Stored must return that metadata.
+// (package topicapi). The methods are called concurrently, and must return when their context ends. Only Purge and
+// Unsubscribe change what a subscriber gets. The driver's Publish must store the metadata OriginKey, which says where a
+// dead letter has failed, and Stored must return that metadata.
 type Inspector interface {
 	// Subscribers returns the consumer groups that the broker has for a topic, or for all topics if topic is "".
 	Subscribers(ctx context.Context, topic string) ([]Subscriber, error)
@@ -27,6 +27,11 @@ type Inspector interface {
 	Stored(ctx context.Context, topic string, after Position) iter.Seq2[*Stored, error]
 	// Purge discards the app's backlog: it acknowledges all events of the topic, for the driver's own consumerID only.
 	Purge(ctx context.Context, topic string) error
+	// Unsubscribe removes a subscriber, so that the broker keeps no more events for it.
+	Unsubscribe(ctx context.Context, s Subscriber) error
+	// Release says that a dead letter was replayed or discarded. A broker that keeps dead letters for ever deletes it,
+	// unless the topic has a subscriber, whose acknowledgment then decides.
+	Release(ctx context.Context, topic string, at Position) error
 	// Note returns the text that SetNote has stored in the broker under the topic and name, or "" if there is none.
 	Note(ctx context.Context, topic, name string) (string, error)
 	// SetNote stores up to 100 KiB of text in the broker, under a topic and a name. The sidecar records there the

@@ -68,10 +68,10 @@ type Delivery struct {
 	source *DriverBatch
 }
 
-// Trimmer is implemented by drivers whose broker keeps acknowledged events without a limit.
+// Trimmer is implemented by drivers whose broker keeps acknowledged events as a history for later subscribers.
 type Trimmer interface {
 	// ReceiveAndTrim is an unordered Receiver.Receive for an internal topic, whose past no later subscriber needs. It
-	// also removes the events that all current subscribers have acknowledged.
+	// removes all events that all current subscribers have acknowledged.
 	ReceiveAndTrim(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*Delivery, error], end func(), err error)
 }
 

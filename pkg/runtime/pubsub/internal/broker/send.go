@@ -64,7 +64,7 @@ func (br *Broker) SendDeadLetter(ctx context.Context, req *contrib.PublishReques
 	if d, ok := br.PubSub.(deadLetterPublisher); ok {
 		publish = d.PublishDeadLetter
 	}
-	err := p.call(ctx, func(ctx context.Context) error { return publish(ctx, req) })
+	err := p.call(ctx, len(req.Data), func(ctx context.Context) error { return publish(ctx, req) })
 	p.report(req, err)
 	return err
 }
@@ -93,7 +93,7 @@ func (br *Broker) newPublication(topic string) publication {
 func (p *publication) send(ctx context.Context, req *contrib.PublishRequest) error {
 	br := p.broker
 	p.address(req)
-	err := p.call(ctx, func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) })
+	err := p.call(ctx, len(req.Data), func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) })
 	p.report(req, err)
 	return err
 }
@@ -104,8 +104,12 @@ func (p *publication) address(req *contrib.PublishRequest) {
 	req.Topic = p.broker.Prefix + p.topic
 }
 
-// call applies the timeout and the policies of the component to attempt, which calls the driver.
-func (p *publication) call(ctx context.Context, attempt func(context.Context) error) error {
+// call applies the timeout and the policies of the component to send, which passes size bytes to the driver.
+func (p *publication) call(ctx context.Context, size int, send func(context.Context) error) error {
+	attempt := send
+	if room := p.broker.room; room != nil {
+		attempt = func(ctx context.Context) error { return room.publish(ctx, p.broker.Prefix+p.topic, size, send) }
+	}
 	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", p.topic))
 	if p.broker.Hooks != nil {
 		return p.callUnderTest(ctx, attempt)

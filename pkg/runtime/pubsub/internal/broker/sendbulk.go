@@ -79,7 +79,11 @@ func (br *Broker) sendBatch(ctx context.Context, topic string, messages []contri
 	}
 	p := br.newPublication(topic)
 	batch := &outgoingBatch{broker: br, topic: topic, messages: messages, published: make([]atomic.Bool, len(messages))}
-	batchErr := p.call(ctx, batch.attempt)
+	size := 0
+	for _, m := range messages {
+		size += len(m.Event)
+	}
+	batchErr := p.call(ctx, size, batch.attempt)
 	for i := range messages {
 		err := batch.result(i, batchErr)
 		req := single(&messages[i])

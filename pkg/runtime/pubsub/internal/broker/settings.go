@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"maps"
 	"strings"
 
@@ -30,3 +31,14 @@ func WithDefaults(settings, defaults map[string]string) map[string]string {
 	}
 	return all
 }
+
+type temporaryConsumerKey struct{}
+
+// WithTemporaryConsumer returns a context for a driver's Init, for which HasTemporaryConsumer is true.
+func WithTemporaryConsumer(ctx context.Context) context.Context {
+	return context.WithValue(ctx, temporaryConsumerKey{}, true)
+}
+
+// HasTemporaryConsumer reports whether the component's consumerID ends with this sidecar, as {uuid} does. The broker should
+// then forget the consumer, whose events would pile up for ever. ctx is the context that the driver's Init has received.
+func HasTemporaryConsumer(ctx context.Context) bool { return ctx.Value(temporaryConsumerKey{}) != nil }

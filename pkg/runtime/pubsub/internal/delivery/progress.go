@@ -15,13 +15,15 @@ import (
 
 // slowHandler is how long the app may work without finishing any event before the sidecar's diagnostics report the
 // topic as stalled.
-const slowHandler = 5 * time.Minute
+const slowHandler = symptom.SlowHandler
 
 // progress records when a consumer last finished an event and what it is waiting for, so that the sidecar's diagnostics
 // can tell a busy topic from a stalled topic. The zero value is ready to use.
 type progress struct {
 	// running counts the attempts that have no result yet.
 	running atomic.Int64
+	// hanging counts those of them that have taken longer than slowHandler.
+	hanging atomic.Int64
 	// moved is when the consumer started, or last acknowledged an event. began is when the number of running attempts
 	// last rose from zero. Both times are Unix nanoseconds.
 	moved, began atomic.Int64
@@ -48,6 +50,12 @@ func (e *event) recordedAttempt(ctx context.Context, s *subscription.Subscriptio
 		c.progress.began.Store(time.Now().UnixNano())
 	}
 	defer c.progress.running.Add(-1)
+	hang := time.AfterFunc(slowHandler, func() { c.progress.hanging.Add(1) })
+	defer func() {
+		if hasFired := !hang.Stop(); hasFired {
+			c.progress.hanging.Add(-1)
+		}
+	}()
 	err := e.attemptAsListed(ctx, s)
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -91,7 +99,7 @@ func (m *Manager) ListProgress() (all []symptom.Subscription) {
 	defer m.running.mu.Unlock()
 	for _, c := range m.running.all {
 		p := &c.progress
-		s := symptom.Subscription{PubSub: c.broker.Name, Topic: c.topic}
+		s := symptom.Subscription{PubSub: c.broker.Name, Topic: c.topic, Hanging: int(p.hanging.Load())}
 		moved := time.Unix(0, p.moved.Load())
 		s.Moving = time.Since(moved) < symptom.Patience
 		switch failure := p.failure.Load(); {

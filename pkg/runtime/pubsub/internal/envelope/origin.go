@@ -6,11 +6,12 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 // OriginKey is the metadata key under which a dead letter records, as JSON, in which subscription it failed and why.
-const OriginKey = "deadLetterOrigin"
+const OriginKey = retention.OriginKey
 
 const (
 	originVersion = 1

@@ -62,7 +62,7 @@ func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after br
 		if failure != nil {
 			lastKept = at
 			result.Error = failure.Error()
-		} else if err := d.markReplayed(ctx, lastKept, at); err != nil {
+		} else if err := d.markReplayed(ctx, lastKept, l); err != nil {
 			response.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.Secrets.Err(err))
 			return false
 		}
@@ -121,13 +121,20 @@ func isPosition(text string) bool {
 	return err == nil
 }
 
-// markReplayed records in the broker that the dead letters in the range (after, last] were replayed or discarded. The
+// markReplayed records in the broker that the dead letters after a position, up to l, were replayed or discarded. The
 // write goes on even if the client has disconnected, because the app may already have processed the event.
-func (d *DeadLetters) markReplayed(ctx context.Context, after, last broker.Position) error {
+func (d *DeadLetters) markReplayed(ctx context.Context, after broker.Position, l *deadLetterEvent) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Timeout)
 	defer cancel()
-	if err := d.replayed.add(after, last); err != nil {
+	if err := d.replayed.add(after, l.stored.Position); err != nil {
 		return err
+	}
+	// A dead letter without an origin can belong to other subscriptions too. The release comes first, because nothing
+	// would repeat it for a dead letter that the record has.
+	if l.origin.AppID != "" {
+		if err := d.inspector.Release(ctx, d.deadLetterTopic(), l.stored.Position); err != nil {
+			return err
+		}
 	}
 	return d.inspector.SetNote(ctx, d.deadLetterTopic(), d.noteName(), d.replayed.note())
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // replayRecord records which dead letters of a subscription were replayed or discarded. The events themselves stay in
-// the dead-letter topic, because other apps may subscribe to that topic.
+// the dead-letter topic, if other apps subscribe to that topic.
 type replayRecord struct {
 	Version int `json:"version"`
 	// Spans are sorted ranges of positions in the dead-letter topic, which neither overlap nor touch. A span excludes
