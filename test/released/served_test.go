@@ -152,7 +152,7 @@ const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadat
 	/v1.0-alpha1/workflows/dapr/NAME/start /v1.0-alpha1/workflows/dapr/ID /v1.0-alpha1/workflows/dapr/ID/raiseEvent/NAME /v1.0-alpha1/workflows/dapr/ID/pause
 	/v1.0-alpha1/workflows/dapr/ID/resume /v1.0-alpha1/workflows/dapr/ID/terminate /v1.0-alpha1/workflows/dapr/ID/purge
 	/v1.0/actors/TYPE/ID/reminders /v1.0/actors/TYPE/ID/timers /v1.0/actors/TYPE/ID/state/KEY/REST
-	/v1.0-alpha1/topics/PUBSUB/delayed /v1.0-alpha1/topics/PUBSUB/cancel /v1.0-alpha1/workflow-settings
+	/v1.0-alpha1/topics/PUBSUB/delayed /v1.0-alpha1/topics/PUBSUB/cancel /v1.0-alpha1/topics/PUBSUB/unsubscribe /v1.0-alpha1/workflow-settings
 	/v1.0-alpha1/symptoms /v1.0-alpha1/binarystore/STORE/NAME /v1.0-alpha1/binarystore/STORE/NAME/REST
 	/v1.0-alpha1/search/STORE/indexes /v1.0-alpha1/search/STORE/indexes/NAME /v1.0-alpha1/search/STORE/indexes/NAME/query
 	/v1.0-alpha1/search/STORE/indexes/NAME/documents /v1.0-alpha1/search/STORE/indexes/NAME/documents/get

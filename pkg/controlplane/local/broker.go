@@ -1,12 +1,14 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -17,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/groupsync"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
@@ -30,8 +33,7 @@ const (
 	// prefix is the first part of the subjects that the stream listens on.
 	prefix = "topics."
 
-	// Older messages are removed when one of these limits is reached.
-	maxAge   = 7 * 24 * time.Hour
+	// maxBytes is the size of the stream, at which the broker refuses messages.
 	maxBytes = 1 << 30
 	// maxMessage is the largest size of a message in bytes.
 	maxMessage = 8 << 20
@@ -46,6 +48,12 @@ type broker struct {
 	server  *natsserver.Server
 	storage natsserver.JetStreamConfig
 	log     *slog.Logger
+	// maxBytes is the size of the stream.
+	maxBytes int64
+	// responses is nil if they do not wait for the disk.
+	responses *groupsync.Group
+	// sweeper is nil until the stream exists.
+	sweeper *sweeper
 	// own is the key of this process, which never leaves its memory.
 	own nkeys.KeyPair
 	// failed has an element after the server has logged an error.
@@ -67,9 +75,19 @@ type broker struct {
 	lost error
 }
 
+// brokerOptions has what differs in tests. The zero value is for everyday use.
+type brokerOptions struct {
+	// noSync acknowledges a message before it is on the disk. It outlives the process, but not a power failure.
+	noSync bool
+	// syncFile replaces (*os.File).Sync, unless it is nil.
+	syncFile func(*os.File) error
+	// maxBytes replaces the constant of that name, unless it is 0.
+	maxBytes int64
+}
+
 // startBroker starts a broker on a port of the loopback address, or on any free port if it is
 // 0. Clients need the key.
-func startBroker(ctx context.Context, dir string, port int, key nkeys.KeyPair, log *slog.Logger) (*broker, error) {
+func startBroker(ctx context.Context, dir string, port int, key nkeys.KeyPair, log *slog.Logger, o brokerOptions) (*broker, error) {
 	own, err := nkeys.CreateUser()
 	if err != nil {
 		return nil, err
@@ -80,9 +98,8 @@ func startBroker(ctx context.Context, dir string, port int, key nkeys.KeyPair, l
 		ServerName: localbroker.ServerName, DontListen: true,
 		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true, AuthTimeout: brokerTimeout.Seconds(),
 		MaxPayload: maxMessage, MaxControlLine: 4096,
-		// A message is written to its file before it is acknowledged, so it outlives
-		// this process. After a power failure, the messages of the last seconds may be
-		// missing.
+		// The relay syncs messages before they are acknowledged. After a power failure, the subscribers' acknowledgments
+		// of the last seconds may be missing, so that those events arrive again.
 		JetStream: true, StoreDir: storage.StoreDir, JetStreamMaxStore: storage.MaxStore, SyncInterval: 5 * time.Second,
 		NoSigs: true,
 	})
@@ -93,7 +110,7 @@ func startBroker(ctx context.Context, dir string, port int, key nkeys.KeyPair, l
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
-	b := &broker{server: server, storage: storage, log: log, own: own, failed: make(chan struct{}, 1), listener: listener}
+	b := &broker{server: server, storage: storage, log: log, maxBytes: cmp.Or(o.maxBytes, maxBytes), own: own, failed: make(chan struct{}, 1), listener: listener}
 	server.SetLogger(natsLog{log, b.failed}, false, false)
 	server.Start()
 	if !server.ReadyForConnections(diskTimeout) {
@@ -108,15 +125,42 @@ func startBroker(ctx context.Context, dir string, port int, key nkeys.KeyPair, l
 		b.close()
 		return nil, fmt.Errorf("find the files of the broker: %w", err)
 	}
+	if err := b.syncResponses(o); err != nil {
+		b.close()
+		return nil, fmt.Errorf("sync the files of the broker: %w", err)
+	}
+	b.sweeper, err = startSweeper(ctx, b)
+	if err != nil {
+		b.close()
+		return nil, fmt.Errorf("connect to the broker: %w", err)
+	}
 	b.relaying.Go(b.acceptClients)
 	return b, nil
 }
 
+// streamDir returns the directory in which the server keeps the stream.
+func (b *broker) streamDir() string {
+	return filepath.Join(b.server.StoreDir(), natsserver.DEFAULT_GLOBAL_ACCOUNT, "streams", streamName)
+}
+
+// syncResponses makes the relay hold back responses until the messages are on the disk, unless the options say otherwise.
+func (b *broker) syncResponses(o brokerOptions) error {
+	if o.noSync {
+		return nil
+	}
+	blocks := &blockSyncer{dir: filepath.Join(b.streamDir(), "msgs"), syncFile: (*os.File).Sync}
+	if o.syncFile != nil {
+		blocks.syncFile = o.syncFile
+	}
+	b.responses = groupsync.New(blocks.sync, b.log)
+	return errors.Join(blocks.syncStream(filepath.Dir(b.storage.StoreDir)), blocks.sync())
+}
+
 // guardFiles watches the files that the server has now: the last block of messages, and the directory of the consumers.
 func (b *broker) guardFiles() error {
-	stream := filepath.Join(b.server.StoreDir(), natsserver.DEFAULT_GLOBAL_ACCOUNT, "streams", streamName)
+	stream := b.streamDir()
 	files, err := fileguard.New(fileguard.RestartLocalService(),
-		fileguard.Target{Path: filepath.Join(stream, "msgs"), Segments: ".blk", AppendOnly: true},
+		fileguard.Target{Path: filepath.Join(stream, "msgs"), Segments: blockExtension, AppendOnly: true},
 		fileguard.Target{Path: filepath.Join(stream, "obs")},
 	)
 	if err == nil {
@@ -164,7 +208,7 @@ func (b *broker) createStream(ctx context.Context) error {
 		_, err := js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
 			Name: streamName, Subjects: []string{prefix + ">"},
 			SubjectTransform: &jetstream.SubjectTransformConfig{Source: prefix + ">", Destination: ">"},
-			MaxAge:           maxAge, MaxBytes: maxBytes, Discard: jetstream.DiscardOld,
+			MaxBytes:         b.maxBytes, Discard: jetstream.DiscardNew,
 		})
 		return err
 	})
@@ -215,10 +259,11 @@ func (b *broker) address() string { return b.listener.Addr().String() }
 
 // clients returns the number of connected clients.
 func (b *broker) clients() int {
+	own := 1 // the sweeper
 	if b.refuses() {
-		return b.server.NumClients() - 1
+		own++
 	}
-	return b.server.NumClients()
+	return max(b.server.NumClients()-own, 0)
 }
 
 // messages returns the number of messages that the broker keeps.
@@ -232,12 +277,18 @@ func (b *broker) messages() uint64 {
 
 func (b *broker) close() {
 	b.listener.Close()
+	if b.sweeper != nil {
+		b.sweeper.close()
+	}
 	b.server.Shutdown()
 	b.server.WaitForShutdown()
 	for client := range b.connections.Range { // one that does not read would block its relay
 		client.(net.Conn).Close()
 	}
 	b.relaying.Wait()
+	if b.responses != nil {
+		b.responses.Wait()
+	}
 	b.files.Close()
 }
 

@@ -30,7 +30,7 @@ var large = strings.Repeat("x", 300_000)
 func TestBrokerOnAFullDisk(t *testing.T) {
 	dir, grow := smallDisk(t)
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), dir, 0, key, slog.New(slog.DiscardHandler))
+	b, err := startBroker(t.Context(), dir, 0, key, slog.New(slog.DiscardHandler), brokerOptions{})
 	require.NoError(t, err, "it must start although the messages of a week may need more room")
 	defer b.close()
 	conn, err := dial(b, signed)

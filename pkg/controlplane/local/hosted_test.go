@@ -15,7 +15,7 @@ import (
 func TestAConnectionToPlacementKeepsTheServiceRunning(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	key, _ := newKey(t)
-	b, err := startBroker(t.Context(), t.TempDir(), 0, key, log)
+	b, err := startBroker(t.Context(), t.TempDir(), 0, key, log, brokerOptions{})
 	require.NoError(t, err)
 	defer b.close()
 	l := &local{broker: b, dir: t.TempDir()}

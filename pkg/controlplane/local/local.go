@@ -27,6 +27,7 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
@@ -91,7 +92,8 @@ func run(ctx context.Context, p *service.Process, dir string, idle, placementTim
 	if err := (localservice.Service{PID: os.Getpid(), Broker: last.Broker, BrokerKey: last.BrokerKey, Authority: last.Authority}).Write(dir); err != nil {
 		return err
 	}
-	b, err := startBroker(ctx, filepath.Join(dir, "broker"), port, key, p.Log)
+	underTest := p.Env.Get(testapi.Env) != "" // nobody needs the data of a test after a power failure
+	b, err := startBroker(ctx, filepath.Join(dir, "broker"), port, key, p.Log, brokerOptions{noSync: underTest})
 	if err != nil {
 		return err
 	}
@@ -125,7 +127,7 @@ func run(ctx context.Context, p *service.Process, dir string, idle, placementTim
 	p.Handle("GET /status", l.authorized(now.Secret, l.status))
 	p.Handle("GET /use", l.authorized(now.Secret, l.use))
 	p.Handle("PUT /redis/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) {
-		return startRedis(localservice.RedisData(dir, port), port, p.Log, l.test.Now)
+		return startRedis(localservice.RedisData(dir, port), port, p.Log, embeddedredis.Options{Now: l.test.Now, NoSync: underTest})
 	})))
 	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port, p.Log) })))
 	p.Handle("DELETE /topics/{prefix}", l.authorized(now.Secret, b.handleDeleteTopics))

@@ -39,7 +39,7 @@ func dial(b *broker, options ...nats.Option) (*nats.Conn, error) {
 func TestBroker(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), dir, servers.FreePortNumber(t), key, log)
+	b, err := startBroker(t.Context(), dir, servers.FreePortNumber(t), key, log, brokerOptions{})
 	require.NoError(t, err)
 	_, err = dial(b)
 	require.ErrorIs(t, err, nats.ErrAuthorization)
@@ -72,7 +72,7 @@ func TestBroker(t *testing.T) {
 	last := localservice.Service{Broker: address, BrokerKey: string(seed)}
 	port, key, err := identity(last)
 	require.NoError(t, err)
-	b, err = startBroker(t.Context(), dir, port, key, log)
+	b, err = startBroker(t.Context(), dir, port, key, log, brokerOptions{})
 	require.NoError(t, err)
 	defer b.close()
 	require.Equal(t, address, b.address())
@@ -131,7 +131,7 @@ func TestService(t *testing.T) {
 
 func TestUnused(t *testing.T) {
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), t.TempDir(), 0, key, slog.New(slog.DiscardHandler))
+	b, err := startBroker(t.Context(), t.TempDir(), 0, key, slog.New(slog.DiscardHandler), brokerOptions{})
 	require.NoError(t, err)
 	defer b.close()
 	l := &local{broker: b, dir: t.TempDir(), used: time.Now()}

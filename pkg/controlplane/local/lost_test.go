@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
 	"github.com/hyperdapr/dapr/pkg/localservice"
@@ -28,7 +29,7 @@ import (
 func openBroker(t *testing.T, dir string) (b *broker, js nats.JetStreamContext, stop func()) {
 	t.Helper()
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), dir, 0, key, slog.New(slog.DiscardHandler))
+	b, err := startBroker(t.Context(), dir, 0, key, slog.New(slog.DiscardHandler), brokerOptions{})
 	require.NoError(t, err)
 	conn, err := dial(b, signed)
 	require.NoError(t, err)
@@ -112,7 +113,7 @@ func TestRedisLosesItsJournal(t *testing.T) {
 	guardtest.Run(t, guardtest.Subject{Data: "journal", NoticesOverwriting: true, Open: func(t *testing.T, directory string) guardtest.Store {
 		t.Helper()
 		port := servers.FreePortNumber(t)
-		r, err := startRedis(filepath.Join(directory, "journal"), port, slog.New(slog.DiscardHandler), time.Now)
+		r, err := startRedis(filepath.Join(directory, "journal"), port, slog.New(slog.DiscardHandler), embeddedredis.Options{})
 		require.NoError(t, err)
 		c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + strconv.Itoa(port), ReadTimeout: patience})
 		return guardtest.Store{

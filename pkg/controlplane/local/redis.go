@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -17,12 +16,12 @@ type embeddedRedis struct{ server *embeddedredis.Server }
 
 // startRedis starts the embedded Redis on a port of the loopback address, with the data of the
 // journal. The error wraps freeport.ErrInUse if another program has the port.
-func startRedis(file string, port int, log *slog.Logger, now func() time.Time) (*embeddedRedis, error) {
+func startRedis(file string, port int, log *slog.Logger, o embeddedredis.Options) (*embeddedRedis, error) {
 	l, err := listen(port, log)
 	if err != nil {
 		return nil, err
 	}
-	server, err := embeddedredis.StartWithClock(l, file, embeddedredis.Limits{}, log, now)
+	server, err := embeddedredis.StartWith(l, file, log, o)
 	if err != nil {
 		return nil, err
 	}

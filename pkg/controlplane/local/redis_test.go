@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
@@ -19,7 +19,7 @@ import (
 func openRedis(t *testing.T, file string) *redis.Client {
 	t.Helper()
 	port := servers.FreePortNumber(t)
-	r, err := startRedis(file, port, slog.New(slog.DiscardHandler), time.Now)
+	r, err := startRedis(file, port, slog.New(slog.DiscardHandler), embeddedredis.Options{})
 	require.NoError(t, err)
 	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + strconv.Itoa(port), ReadTimeout: patience})
 	t.Cleanup(func() {
@@ -31,10 +31,10 @@ func openRedis(t *testing.T, file string) *redis.Client {
 
 func TestRedisPort(t *testing.T) {
 	port, log := servers.FreePortNumber(t), slog.New(slog.DiscardHandler)
-	r, err := startRedis(filepath.Join(t.TempDir(), "journal"), port, log, time.Now)
+	r, err := startRedis(filepath.Join(t.TempDir(), "journal"), port, log, embeddedredis.Options{})
 	require.NoError(t, err)
 	eventually.True(t, func() bool { return localservice.ProbeRedis(port) == localservice.StandInRedis }, "it is known as an embedded Redis")
-	_, err = startRedis(filepath.Join(t.TempDir(), "journal"), port, log, time.Now)
+	_, err = startRedis(filepath.Join(t.TempDir(), "journal"), port, log, embeddedredis.Options{})
 	require.ErrorIs(t, err, freeport.ErrInUse)
 	require.NoError(t, r.close())
 	require.Equal(t, localservice.NoRedis, localservice.ProbeRedis(port))

@@ -10,7 +10,8 @@ import (
 )
 
 // The server has no hook between the arrival of a message and its acknowledgement. So the broker accepts the clients
-// itself, and checks the server's files each time before it passes on what a client has sent.
+// itself, and checks the server's files each time before it passes on what a client has sent. It also syncs
+// the files before it passes on what the server has sent.
 
 // acceptClients serves new clients until the listener is closed.
 func (b *broker) acceptClients() {
@@ -30,6 +31,9 @@ func (b *broker) acceptClients() {
 
 // relay connects a client to the server until one of them closes its connection.
 func (b *broker) relay(client net.Conn) {
+	if b.responses != nil {
+		client = b.responses.Wrap(client)
+	}
 	defer client.Close()
 	server, err := b.server.InProcessConn()
 	if err != nil {

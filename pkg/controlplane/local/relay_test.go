@@ -21,7 +21,7 @@ func BenchmarkRelay(b *testing.B) {
 	defer server.Shutdown()
 	require.True(b, server.ReadyForConnections(patience))
 	key, signed := newKey(b)
-	broker, err := startBroker(b.Context(), b.TempDir(), 0, key, slog.New(slog.DiscardHandler))
+	broker, err := startBroker(b.Context(), b.TempDir(), 0, key, slog.New(slog.DiscardHandler), brokerOptions{noSync: true})
 	require.NoError(b, err)
 	defer broker.close()
 

@@ -46,19 +46,16 @@ func (b *broker) deleteTopics(ctx context.Context, start string) error {
 }
 
 func deleteConsumers(ctx context.Context, stream jetstream.Stream, start string) error {
-	var names []string // Deleting during the listing would shift its pages.
-	consumers := stream.ListConsumers(ctx)
-	for consumer := range consumers.Info() {
-		if strings.HasPrefix(consumer.Config.FilterSubject, start) {
-			names = append(names, consumer.Name)
-		}
-	}
-	if err := consumers.Err(); err != nil {
+	consumers, err := listConsumers(ctx, stream)
+	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		if err := stream.DeleteConsumer(ctx, name); err != nil {
-			return fmt.Errorf("delete the consumer %s: %w", name, err)
+	for _, consumer := range consumers {
+		if !strings.HasPrefix(consumer.Config.FilterSubject, start) {
+			continue
+		}
+		if err := stream.DeleteConsumer(ctx, consumer.Name); err != nil {
+			return fmt.Errorf("delete the consumer %s: %w", consumer.Name, err)
 		}
 	}
 	return nil

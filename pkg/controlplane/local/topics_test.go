@@ -10,7 +10,7 @@ import (
 
 func TestDeleteTopics(t *testing.T) {
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), t.TempDir(), 0, key, slog.New(slog.DiscardHandler))
+	b, err := startBroker(t.Context(), t.TempDir(), 0, key, slog.New(slog.DiscardHandler), brokerOptions{})
 	require.NoError(t, err)
 	defer b.close()
 	conn, err := dial(b, signed)

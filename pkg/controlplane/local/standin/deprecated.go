@@ -24,5 +24,5 @@ func Start(l net.Listener, file string, limits Limits, log *slog.Logger) (*Serve
 
 // StartWithClock is like Start, but takes the time from now.
 func StartWithClock(l net.Listener, file string, limits Limits, log *slog.Logger, now func() time.Time) (*Server, error) {
-	return embeddedredis.StartWithClock(l, file, limits, log, now)
+	return embeddedredis.StartWith(l, file, log, embeddedredis.Options{Limits: limits, Now: now})
 }

@@ -1,5 +1,5 @@
 // Package embeddedredis is a Redis-compatible server for development. It keeps its data in memory,
-// and writes each change to a journal before it responds.
+// and syncs each change to a journal before it responds.
 //
 // miniredis has the protocol, Lua and most commands. This package adds what a server that keeps
 // its data needs, and replaces the parts that miniredis cannot save or that are slow with much data:
@@ -18,14 +18,17 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/groupsync"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 )
 
@@ -39,6 +42,15 @@ type Server struct {
 	closing                chan struct{}
 	accepting, maintaining sync.WaitGroup
 
+	// responses is nil if they do not wait for the disk.
+	responses *groupsync.Group
+	syncFile  func(*os.File) error
+	// syncing is held, before mu, while the journal is synced or replaced.
+	syncing sync.Mutex
+	// written counts the records that the journal has got, and synced those that are on the disk.
+	written atomic.Uint64
+	synced  uint64
+
 	mu      sync.Mutex
 	data    *database
 	journal *journal
@@ -49,17 +61,36 @@ type Server struct {
 // Start loads the data of the journal file, which need not exist, and serves the clients of the
 // listener. It closes the listener if it fails.
 func Start(l net.Listener, file string, limits Limits, log *slog.Logger) (*Server, error) {
-	return StartWithClock(l, file, limits, log, time.Now)
+	return StartWith(l, file, log, Options{Limits: limits})
 }
 
-// StartWithClock is Start for a server whose keys expire by another clock.
-func StartWithClock(l net.Listener, file string, limits Limits, log *slog.Logger, now func() time.Time) (*Server, error) {
-	limits = Limits{Data: cmp.Or(limits.Data, defaultData), History: cmp.Or(limits.History, defaultHistory)}
-	data, err := newDatabase(limits)
+// Options has what differs in tests. The zero value is for everyday use.
+type Options struct {
+	Limits
+	// Now is the clock by which keys expire. nil means time.Now.
+	Now func() time.Time
+	// NoSync responds before a change is on the disk. The change outlives the process, but not a power failure.
+	NoSync bool
+	// SyncFile replaces (*os.File).Sync for the journal, unless it is nil.
+	SyncFile func(*os.File) error
+}
+
+// StartWith is Start with options.
+func StartWith(l net.Listener, file string, log *slog.Logger, o Options) (*Server, error) {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.SyncFile == nil {
+		o.SyncFile = (*os.File).Sync
+	}
+	data, err := newDatabase(Limits{Data: cmp.Or(o.Data, defaultData), History: cmp.Or(o.History, defaultHistory)})
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	s := &Server{listener: l, front: server.NewServerConn(), log: log, now: now, closing: make(chan struct{}), data: data, changed: make(chan struct{})}
+	s := &Server{listener: l, front: server.NewServerConn(), log: log, now: o.Now, syncFile: o.SyncFile, closing: make(chan struct{}), data: data, changed: make(chan struct{})}
+	if !o.NoSync {
+		s.responses = groupsync.New(s.sync, log)
+	}
 	if err := s.load(file); err != nil {
 		data.close()
 		return nil, errors.Join(fmt.Errorf("load the data of the embedded Redis: %w", err), l.Close())
@@ -75,6 +106,8 @@ func (s *Server) accept() {
 	for {
 		conn, err := s.listener.Accept()
 		switch {
+		case err == nil && s.responses != nil:
+			s.front.ServeConn(s.responses.Wrap(conn))
 		case err == nil:
 			s.front.ServeConn(conn)
 		case errors.Is(err, net.ErrClosed):
@@ -126,6 +159,9 @@ func (s *Server) Close() error {
 	close(s.closing)
 	s.accepting.Wait()
 	s.front.Close()
+	if s.responses != nil {
+		s.responses.Wait()
+	}
 	s.maintaining.Wait()
 	s.data.close()
 	return errors.Join(err, s.journal.close())
@@ -186,6 +222,7 @@ func (s *Server) save() error {
 	s.journal.add(record{s.data.now, s.data.changes})
 	s.data.changes = nil
 	err := s.journal.flush()
+	s.written.Add(1)
 	s.data.publishEvents()
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -221,6 +258,8 @@ func (s *Server) maintain() {
 
 // compact replaces the journal with a snapshot if that is much shorter.
 func (s *Server) compact() {
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	size := int64(s.data.size())

@@ -58,7 +58,7 @@ var errDamaged = errors.New("it is damaged: move it away to start without data")
 
 // openJournal calls apply with each record, and cuts off an incomplete last one.
 func openJournal(path string, apply func(record)) (*journal, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
@@ -82,6 +82,9 @@ func openJournal(path string, apply func(record)) (*journal, error) {
 func (j *journal) open() (err error) {
 	if j.file, err = os.OpenFile(j.path, os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
 		return err
+	}
+	if err := atomicfile.SyncDirectory(filepath.Dir(j.path)); err != nil {
+		return errors.Join(err, j.close())
 	}
 	if j.guard, err = fileguard.New(fileguard.RestartLocalService(), fileguard.Target{Path: j.path, AppendOnly: true}); err != nil {
 		return errors.Join(err, j.close())

@@ -170,10 +170,16 @@ func (c *session) commit() string {
 // info is the reply to INFO. Clients look for the version, and for replicas.
 const info = "# Server\r\nredis_version:7.4.0\r\nredis_mode:standalone\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"
 
+// memoryInfo is the reply to INFO MEMORY. It describes the streams, from which a publisher learns whether its topic has room.
+const memoryInfo = "# Memory\r\nused_memory:%d\r\nmaxmemory:%d\r\nmaxmemory_policy:noeviction\r\n"
+
 // run runs the commands that concern the connection or the server, and passes on the others.
 func (c *session) run(command []string) string {
 	switch command[0] {
 	case "INFO":
+		if len(command) == 2 && strings.EqualFold(command[1], "memory") {
+			return encode(fmt.Sprintf(memoryInfo, c.data.streamSize, c.data.limits.Data), false)
+		}
 		return encode(info, false)
 	case "AUTH": // there is no password
 		return ok
