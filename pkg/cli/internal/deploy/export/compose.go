@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -26,6 +27,9 @@ import (
 const composeHeader = `# Written by "dapr deploy --export". Put your own changes into compose.override.yaml, so that the next export can replace this file.
 # An app and its sidecar share the network of a third container, as in a pod. So the app may listen on 127.0.0.1, and either can restart.
 `
+
+// redisMaxMemory is the default of the value redis.maxMemory. A volume of Compose has no size from which it could follow.
+const redisMaxMemory = "512mb"
 
 // Compose translates the objects of a project's chart, so that Compose runs what a cluster would.
 type Compose struct {
@@ -130,9 +134,10 @@ func (c *Compose) addServers() {
 		})
 	}
 	if c.Values.Redis.IsBundled() {
+		maxMemory := cmp.Or(c.Values.Redis.MaxMemory, redisMaxMemory)
 		c.addServer("redis", "/data", []string{"redis-cli", "-e", "ping"}, tree{
 			"image":       literal(c.Values.Redis.Image),
-			"command":     []string{"redis-server", "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always", "--requirepass", password("REDIS_PASSWORD")},
+			"command":     []string{"redis-server", "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always", "--maxmemory", maxMemory, "--requirepass", password("REDIS_PASSWORD")},
 			"environment": tree{"REDISCLI_AUTH": password("REDIS_PASSWORD")},
 		})
 	}

@@ -31,7 +31,6 @@ func (r *resources) mapComponent(c *resource.Component, dir string) *[]projectch
 		}
 		retype(c, "pubsub.redis", "v1")
 		c.Spec.IgnoreErrors = false
-		setDefault(c, "streamTTL", "168h") // like the local broker; without it, Redis keeps every event
 		return &r.Values.Redis.Components
 	case strings.HasSuffix(typ, ".redis") && loopback.MatchString(literal(c, "redisHost")):
 		remove(c, "redisHost", "redisUsername", "redisPassword", "enableTLS")

@@ -157,6 +157,15 @@ func TestValuesOverrideTheDefaults(t *testing.T) {
 	assert.Equal(t, map[string]string{"disk": "ssd", "kubernetes.io/arch": "arm64"}, orders.Spec.Template.Spec.NodeSelector)
 }
 
+func TestTheBundledRedisFitsItsVolume(t *testing.T) {
+	p := newProject(t, "python", "linux")
+	for value, want := range map[string]string{
+		"redis.size=20Gi": "5368709120", "redis.size=1.5Gi": "402653184", "redis.size=800M": "200000000", "redis.maxMemory=1gb": "1gb",
+	} {
+		require.Contains(t, render(t, p, value), `--maxmemory, "`+want+`"`, value)
+	}
+}
+
 func TestAChangedResourceReplacesThePods(t *testing.T) {
 	podWith := func(url string) corev1.PodTemplateSpec {
 		p, err := project(t, files{"resources/c.yaml": component("c", "bindings.http", "{name: url, value: "+url+"}")})

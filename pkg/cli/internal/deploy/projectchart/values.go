@@ -47,6 +47,8 @@ type Server struct {
 	ConnectionSecret string `json:"connectionSecret,omitempty"`
 	Host             string `json:"host,omitempty"`
 	Image            string `json:"image,omitempty"`
+	// MaxMemory is the maxmemory of the bundled Redis, such as 1gb. It is "" unless the user has set it.
+	MaxMemory string `json:"maxMemory,omitempty"`
 }
 
 // Own returns what names the user's own server, or "".

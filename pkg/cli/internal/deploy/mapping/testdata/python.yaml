@@ -270,7 +270,7 @@ spec:
         image: "redis:7-alpine"
         resources: {"requests":{"cpu":"50m","memory":"64Mi"}}
         # With its default settings, a killed Redis loses acknowledged events.
-        command: [redis-server, --dir, /data, --appendonly, "yes", --appendfsync, always, --requirepass, $(REDISCLI_AUTH)]
+        command: [redis-server, --dir, /data, --appendonly, "yes", --appendfsync, always, --maxmemory, "536870912", --requirepass, $(REDISCLI_AUTH)]
         env:
         - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: shop-passwords, key: redis}}}
         readinessProbe: {exec: {command: [redis-cli, -e, ping]}, periodSeconds: 2, timeoutSeconds: 5}
@@ -325,8 +325,6 @@ scopes:
 - orders
 spec:
   metadata:
-  - name: streamTTL
-    value: 168h
   - name: redisHost
     value: shop-redis:6379
   - envRef: PROJECT_REDIS

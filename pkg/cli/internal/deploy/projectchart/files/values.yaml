@@ -62,5 +62,7 @@ redis:
   image: redis:7-alpine
   user: 999
   size: 2Gi
+  # Above this much data, such as 1gb, Redis refuses writes. The default is a quarter of the size.
+  maxMemory: ""
   storageClass: ""
   resources: {requests: {cpu: 50m, memory: 64Mi}}

@@ -7,9 +7,17 @@ readinessProbe: {exec: {command: [pg_isready, -h, 127.0.0.1, -U, postgres]}, per
 volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}]
 {{- end }}
 
+{{/* A quarter of the volume, in bytes: while Redis rewrites its files, they can take three times the size of its data. */}}
+{{- define "redisMaxMemory" -}}
+{{- $size := .Values.redis.size }}
+{{- $unit := regexFind "[A-Za-z]*$" $size }}
+{{- $factors := dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- mulf (trimSuffix $unit $size) (get $factors $unit | default 1) 0.25 | int64 }}
+{{- end }}
+
 {{- define "redisContainer" -}}
 # With its default settings, a killed Redis loses acknowledged events.
-command: [redis-server, --dir, /data, --appendonly, "yes", --appendfsync, always, --requirepass, $(REDISCLI_AUTH)]
+command: [redis-server, --dir, /data, --appendonly, "yes", --appendfsync, always, --maxmemory, {{ .Values.redis.maxMemory | default (include "redisMaxMemory" .) | quote }}, --requirepass, $(REDISCLI_AUTH)]
 env:
 - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: {{ .Release.Name }}-passwords, key: redis}}}
 readinessProbe: {exec: {command: [redis-cli, -e, ping]}, periodSeconds: 2, timeoutSeconds: 5}
