@@ -56,7 +56,7 @@ DAPR_API_TOKEN. In a cluster, you need permission to forward ports to the pods o
 	flags.StringVarP(&opts.selection.PubSub, "pubsub", "p", "", "Choose the topics of this component")
 	sourceflags.SchedulerFlag(flags, &opts.schedulerNamespace)
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
-	cmd.AddCommand(newCmdPeek(opts), newCmdReplay(opts), newCmdPurge(opts), newCmdDelayed(opts), newCmdCancel(opts))
+	cmd.AddCommand(newCmdPeek(opts), newCmdReplay(opts), newCmdPurge(opts), newCmdUnsubscribe(opts), newCmdDelayed(opts), newCmdCancel(opts))
 	for _, c := range append([]*cobra.Command{cmd}, cmd.Commands()...) {
 		cmdutil.ClusterFlags(c, f)
 		cmdutil.OutputFlag(c, &opts.output, "", "json", "yaml")

@@ -40,6 +40,12 @@ func (c Client) PurgeTopic(ctx context.Context, pubsub string, req topicapi.Purg
 	return p, err
 }
 
+// UnsubscribeTopic removes a subscriber from the broker, and waits as long as ctx allows.
+func (c Client) UnsubscribeTopic(ctx context.Context, pubsub string, req topicapi.Unsubscribe) (p topicapi.Purged, err error) {
+	err = c.changeTopics(ctx, "subscribe", segments(pubsub, "unsubscribe"), req, &p)
+	return p, err
+}
+
 // DelayedTopics counts the delayed events of the app. A sidecar of an earlier release has none.
 func (c Client) DelayedTopics(ctx context.Context, topic string) (l topicapi.Listing, err error) {
 	err = c.readTopics(ctx, "", url.Values{"topic": {topic}, "delayed": {"true"}}, &l)

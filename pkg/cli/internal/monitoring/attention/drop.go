@@ -25,6 +25,11 @@ func (s System) howToPurge(app, pubsub, topic string) string {
 	return after(". To drop all waiting events: ", commandline.For(s.Source, args...))
 }
 
+func (s System) howToUnsubscribe(app, pubsub, topic string) string {
+	args := commandline.Arguments("topics unsubscribe", []string{topic}, "--app-id", app, "--pubsub", pubsub)
+	return after(". If the subscriber is gone for good: ", commandline.For(s.Source, args...))
+}
+
 func (s System) howToDeleteFailing(noun, filter string) string {
 	args := commandline.Arguments("scheduler delete-all --failing", []string{filter})
 	return after(". To delete the failing "+noun+": ", commandline.For(s.Source, args...))

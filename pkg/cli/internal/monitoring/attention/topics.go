@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
@@ -22,7 +23,7 @@ import (
 // maxPeeks limits the subscriptions of which a dead letter is read for its reason.
 const maxPeeks = 5
 
-// Topics returns the subscriptions that have dead letters, or whose backlog has stopped moving.
+// Topics returns the subscriptions that have dead letters, whose backlog has stopped moving, or whose handler may hang.
 func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 	expectsLetters := false
 	ids := responding(s.Running, func(sidecar traffic.Sidecar) bool {
@@ -54,12 +55,8 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 		} else if sub.DeadLetterTopic != "" && sub.DeadLetters == nil {
 			found = append(found, Unread("the dead letters of "+sub.AppID+" from "+sub.Topic, sub.Problem, view))
 		}
-		if why := s.whyStopped(src, sub); why != "" {
-			found = append(found, Item{
-				Tone: "bad", Icon: "events", Title: "The backlog of " + sub.AppID + " in " + sub.Topic + " has stopped moving",
-				Text:  "It has " + countOf(sub.Waiting, "event") + ", the oldest from " + ago(sub.Waiting.Oldest) + ": " + why + s.howToPurge(sub.AppID, sub.PubSub, sub.Topic),
-				Place: place("events", "pubsub", sub.PubSub, "topic", sub.Topic, "app", sub.AppID, "of", topicapi.Waiting),
-			})
+		if item, needsAttention := s.ofBacklog(src, sub); needsAttention {
+			found = append(found, item)
 		}
 	}
 	switch {
@@ -101,7 +98,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 		return ""
 	case row.Asleep, row.Health.Label == waiting, len(row.Sidecars) > 0 && !row.reports():
 		return ""
-	case row.ID == "" && !src.OnMachine(): // apps that the source does not show can share the broker
+	case row.ID == "" && !src.OnMachine() && time.Since(w.Oldest) < unseenPatience:
 		return ""
 	case src.OnMachine() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended delivers nothing
 		return ""
