@@ -75,6 +75,10 @@ func daprsRecord(key string, storedValue, counterValue []byte) (schedulerapi.Rec
 	if policy := new(commonv1.JobFailurePolicy); d.message(job[jobFailurePolicy], policy) { // it has the same fields
 		r.Job.FailurePolicy = policy
 	}
+	// Dapr stores its default in each job without a policy. It would delete the job in an outage of four seconds.
+	if proto.Equal(r.Job.GetFailurePolicy(), schedulerapi.DaprsDefaultPolicy()) {
+		r.Job.FailurePolicy = nil
+	}
 	// A counter may be left from an earlier job of the same name.
 	if counter[counterPartition].number == stored[storedPartition].number {
 		r.Count, r.Attempts = uint32(counter[counterCount].number), uint32(counter[counterAttempts].number)

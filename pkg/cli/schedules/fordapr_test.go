@@ -48,16 +48,16 @@ func TestExportForDaprKeepsWhatDaprHasWritten(t *testing.T) {
 	require.Contains(t, warnings, `the delayed events of the app "shop" in namespace "default" for the topic "carts" of "bus" (1)`)
 	require.Equal(t, 3, n)
 
+	daprsDefault, err := proto.Marshal(schedulerapi.DaprsDefaultPolicy())
+	require.NoError(t, err)
+	require.Contains(t, file.String(), string(daprsDefault), "a job without a policy gets Dapr's, and loses it in the import")
+
 	again, err := schedules.Read(&file)
 	require.NoError(t, err)
 	require.Empty(t, again.Unreadable)
 	require.Len(t, again.Records, n)
 	for i, got := range again.Records {
 		want := theirs.Records[i]
-		if want.Job.GetFailurePolicy() == nil {
-			require.EqualValues(t, 3, got.Job.GetFailurePolicy().GetConstant().GetMaxRetries(), "Dapr gets its own default")
-			got.Job.FailurePolicy = nil
-		}
 		require.True(t, proto.Equal(want.Job, got.Job), "%v", got.Job)
 		got.Job = want.Job
 		require.Equal(t, want, got)
