@@ -45,9 +45,12 @@ func Exponential(initial, limit time.Duration, retry int) time.Duration {
 	return time.Duration(d * (1 - jitter + 2*jitter*rand.Float64()))
 }
 
+// LongestPersistent is the limit of Persistent, before its jitter.
+const LongestPersistent = 10 * time.Second
+
 // Persistent returns the pause before a retry of work that must succeed at some time, such as an event or a job.
 func Persistent(retry int) time.Duration {
-	return Exponential(250*time.Millisecond, 10*time.Second, retry)
+	return Exponential(250*time.Millisecond, LongestPersistent, retry)
 }
 
 // Doubling is a series of pauses, each twice as long as the one before. It is not safe for concurrent use.

@@ -45,12 +45,19 @@ func (f failure) planRetry(now time.Time) (due instant, ok bool) {
 	due = after(defaultPause(job.failures(), f.route.failing()))
 	superseded := f.nextFiring != 0 && due >= f.nextFiring
 	// The firings that were missed during downtime must not all be lost in one bad moment.
-	catchesUp := f.sent >= f.nextFiring && job.failures() <= schedulerapi.DaprsRetries
+	catchesUp := f.sent >= f.nextFiring && job.failures() <= f.retriesOfMissed()
 	// An overdue firing must not end at an old replica while a new one has not been asked.
 	othersUntried := f.noHandler && job.failures() < 2*len(f.route.members)-1
 	// A policy without a limit keeps each firing, even when the next is due.
 	persists := !superseded || catchesUp || othersUntried || d.retries == forever
 	return due, persists && !d.expired(due)
+}
+
+// retriesOfMissed returns about as many retries as a firing would have had until the next one, if it had been on time. A nightly
+// job that was missed three times thus survives an app that returns before its database.
+func (f failure) retriesOfMissed() int {
+	period := time.Duration(f.nextFiring-f.job.planned) * time.Microsecond
+	return max(int(period/backoff.LongestPersistent), schedulerapi.DaprsRetries)
 }
 
 // defaultPause returns the pause after a number of failures of a job without a failure policy. It is that of events,

@@ -63,9 +63,19 @@ func TestRetriesEndWithTheNextFiringOrTheExpiry(t *testing.T) {
 	assert.Empty(t, w.keys())
 }
 
-func TestMissedFiringHasThreeRetries(t *testing.T) {
+func TestMissedNightlyFiringsOutlastAnOutage(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
-	w.schedule(job("a"), &pb.Job{DueTime: new("-72h"), Schedule: new("@every 24h")})
+	w.schedule(job("a"), &pb.Job{DueTime: new("-60h"), Schedule: new("@every 24h")})
+	s := w.connect(shop())
+	s.failFor(10 * time.Minute)
+	require.Zero(t, w.records()[0].Count)
+	w.clock.Step(time.Minute)
+	assert.Len(t, s.respondToAll(true), 3)
+}
+
+func TestMissedFiringOfAFrequentJobHasThreeRetries(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	w.schedule(job("a"), &pb.Job{DueTime: new("-90s"), Schedule: new("@every 30s")})
 	s := w.connect(shop())
 	for range 3 {
 		require.Len(t, s.respondToAll(false), 1)
