@@ -53,6 +53,25 @@ func TestANewWorkflowRunsBesideAnOldReplica(t *testing.T) {
 	assert.EqualValues(t, len(ids), payments.Load())
 }
 
+func TestAFiringWaitsForAStalledInstanceOfItsJob(t *testing.T) {
+	t.Parallel()
+	var payments atomic.Int32
+	m := rig.NewMachine(t)
+	old := startApp(m, "shop", rig.Given{})
+	old.work(paying(&payments, "order"))
+	schedule := func(due string) {
+		job := `{"overwrite": true, "dueTime": "` + due + `", "data": {"dapr.io/startWorkflow": {"name": "refund", "overlap": "skip"}}}`
+		old.Call(http.MethodPost, "/v1.0/jobs/nightly", job).Is(t, http.StatusNoContent, "")
+	}
+	schedule("2020-01-01T00:00:00Z")
+	old.waitStatus("nightly-20200101T000000Z", "STALLED")
+	schedule("2020-01-02T00:00:00Z")
+	old.WaitLog("the previous instance nightly-20200101T000000Z is stalled")
+
+	require.NoError(t, old.client.TerminateWorkflow(old.ctx(), "nightly-20200101T000000Z"))
+	old.waitStatus("nightly-20200102T000000Z", "STALLED")
+}
+
 func TestEveryAPIRefusesARepeatedStart(t *testing.T) {
 	t.Parallel()
 	const input, duplicate = `{"total":20}`, "this start is a duplicate"

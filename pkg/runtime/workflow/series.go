@@ -7,6 +7,9 @@ import (
 	"time"
 
 	contrib "github.com/dapr/components-contrib/state"
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
@@ -71,6 +74,9 @@ func (b *Block) checkEnded(ctx context.Context, latest latestRun, sender uint64)
 		return fmt.Errorf("the start of the instance %s may still be under way", latest.InstanceID)
 	case isNotFound(err):
 		return nil
+	case err == nil && instance.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED:
+		// A stall lasts until somebody acts, so a skip would drop all later firings in silence. A failure is retried, and reported.
+		return status.Errorf(codes.FailedPrecondition, "the previous instance %s is stalled: repair or terminate it", latest.InstanceID)
 	case err == nil && instance.GetCompletedTimestamp() == nil:
 		return fmt.Errorf("%w: %s is %s", eventtarget.ErrOverlap, latest.InstanceID, statusName(instance.GetWorkflowStatus()))
 	}
