@@ -146,7 +146,7 @@ var experiences = map[string]experience{
 	"state.etcd":                 {server, "use version `v2` for new stores: it also returns when a value expires. `v1` does not store that time, so an election in etcd restarts each time to live"},
 	"state.gcp.firestore":        {mock, "needs Datastore mode. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 	"state.in-memory":            {local, "loses its data when the sidecar stops"},
-	"state.jetstream":            {server, "a key-value bucket of NATS, which must exist. ETags are ignored, as in Dapr. With several replicas of the bucket, even a strong read can be stale. See [its keys](state.md#keys-in-the-database)"},
+	"state.jetstream":            {server, "a key-value bucket of NATS, which must exist. With several replicas of the bucket, even a strong read can be stale. See [its keys](state.md#keys-in-the-database)"},
 	"state.memcached":            {server, "keys must not contain spaces and control characters. A full server evicts old values"},
 	"state.mongodb":              {server, "transactions need a replica set, which can have one member. Strong reads, which actors and workflows make, go to the primary. Queries see the fields of values that were saved as JSON. `username` and `password` may be escaped for a URL, and must be if they contain `%` before two hex digits"},
 	"state.mysql":                {"MariaDB", "keys are case-sensitive. In a table that Dapr has created, [they may not be](state.md#keys-in-the-database): the sidecar then logs a warning"},

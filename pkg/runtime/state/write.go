@@ -44,6 +44,9 @@ func (b *Block) Delete(ctx context.Context, storeName string, r DeleteRequest) e
 	if err != nil {
 		return err
 	}
+	if err := s.CheckETag(&r.Condition); err != nil {
+		return err
+	}
 	request, err := store.DriverDelete(key, &r.Condition)
 	if err != nil {
 		return stateerr.Delete(s.Name, r.Key, err)
@@ -74,6 +77,9 @@ func (b *Block) DeleteBulk(ctx context.Context, storeName string, requests []Del
 	for i := range requests {
 		key, err := s.DriverKey(requests[i].Key)
 		if err != nil {
+			return err
+		}
+		if err := s.CheckETag(&requests[i].Condition); err != nil {
 			return err
 		}
 		if deletes[i], err = store.DriverDelete(key, &requests[i].Condition); err != nil {

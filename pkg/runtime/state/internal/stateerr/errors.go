@@ -133,6 +133,14 @@ func NoTTL(store string) *apierror.Error {
 		store).WithResource("state", store, "", "")
 }
 
+// NoETags says that a write has a condition, which the driver would ignore.
+func NoETags(store string) *apierror.Error {
+	return apierror.New(CodeNotSupported, http.StatusBadRequest, codes.InvalidArgument,
+		"state store %s lacks the capability ETAG, so it cannot check the write's condition, and nothing was changed: write without an ETag and "+
+			"without first-write, or use a store with that capability. A pluggable store has it if its features list ETAG",
+		store).WithResource("state", store, "", "")
+}
+
 // NoQueries says that the driver does not support queries.
 func NoQueries(store string) *apierror.Error {
 	return About(store, reasonNoQueries, apierror.New(CodeNotSupported, http.StatusInternalServerError, codes.Internal,

@@ -66,7 +66,7 @@ func (s *Store) Save(ctx context.Context, requests []SaveRequest) error {
 		if err != nil {
 			return err
 		}
-		if err := s.checkTTL(requests[i].Metadata); err != nil {
+		if err := s.checkSave(&requests[i].Condition); err != nil {
 			return err
 		}
 		if sets[i], err = s.setRequest(key, &requests[i]); err != nil {
@@ -113,11 +113,14 @@ func (s *Store) Transact(ctx context.Context, operations []Operation, metadata m
 		}
 		switch contrib.OperationType(o.Type) {
 		case contrib.OperationUpsert:
-			if err := s.checkTTL(o.Metadata); err != nil {
+			if err := s.checkSave(&o.Condition); err != nil {
 				return err
 			}
 			steps[i], err = s.setRequest(key, &o.SaveRequest)
 		case contrib.OperationDelete:
+			if err := s.CheckETag(&o.Condition); err != nil {
+				return err
+			}
 			steps[i], err = DriverDelete(key, &o.Condition)
 		default:
 			return stateerr.UnknownOperation(o.Type)
@@ -169,7 +172,7 @@ func (s *Store) setRequest(key string, r *SaveRequest) (contrib.SetRequest, erro
 		Metadata: s.lifetime(r.Metadata),
 		Options:  contrib.SetStateOption{Concurrency: r.Concurrency, Consistency: r.Consistency},
 	}
-	if set.HasETag() && r.ETag == noVersion && s.Can.Has(contrib.FeatureETag) {
+	if set.HasETag() && r.ETag == noVersion {
 		set.ETag, set.Options.Concurrency = nil, cmp.Or(r.Concurrency, contrib.FirstWrite)
 	}
 	if r.ContentType != "" {
@@ -186,6 +189,22 @@ func (s *Store) setRequest(key string, r *SaveRequest) (contrib.SetRequest, erro
 		set.Value = r.Value
 	}
 	return set, contrib.CheckRequestOptions(set.Options) // some drivers do not check them
+}
+
+// checkSave refuses a save with an option that the driver would ignore. Two callers could both win a first-write.
+func (s *Store) checkSave(c *Condition) error {
+	if c.Concurrency == contrib.FirstWrite && !s.Can.Has(contrib.FeatureETag) {
+		return stateerr.NoETags(s.Name)
+	}
+	return cmp.Or(s.CheckETag(c), s.checkTTL(c.Metadata))
+}
+
+// CheckETag refuses a write with an ETag that the driver would ignore.
+func (s *Store) CheckETag(c *Condition) error {
+	if c.etag() != nil && !s.Can.Has(contrib.FeatureETag) {
+		return stateerr.NoETags(s.Name)
+	}
+	return nil
 }
 
 // DriverDelete returns the driver's request to delete a whole key. It fails if an option is invalid.
