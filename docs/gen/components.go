@@ -47,7 +47,7 @@ var experiences = map[string]experience{
 	"bindings.azure.eventhubs":        {mock, "also an input binding. A failed event [blocks its partition](building-blocks.md#when-an-event-fails)"},
 	"bindings.azure.servicebusqueues": {mock, "also an input binding. By default, Service Bus moves an event to the dead-letter queue after 10 failures"},
 	"bindings.azure.signalr":          {mock, ""},
-	"bindings.azure.storagequeues":    {"`azurite`", "also an input binding, which delivers one event at a time. An event expires after 10 minutes unless you set `ttlInSeconds`"},
+	"bindings.azure.storagequeues":    {"`azurite`", "also an input binding, which delivers one event at a time"},
 	"bindings.cron":                   {local, "a timer that sends events to your app"},
 	"bindings.gcp.bucket":             {mock, "Google Cloud Storage. `metadata.key` is the object's name. `bulkGet` reads the whole bucket into memory"},
 	"bindings.gcp.pubsub":             {"`pstest`", "also an input binding. The topic and the subscription must exist"},

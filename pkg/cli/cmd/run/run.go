@@ -75,7 +75,7 @@ sidecar. With --log-level or --enable-api-logging, you see the whole log of the 
 also with a run file, and its repeats are summed up. --log-level error hides them.
 
 The sidecar accepts connections only from this machine, unless you choose other
-addresses with --dapr-listen-addresses.
+addresses with --dapr-listen-addresses. On Linux, it also refuses other users.
 
 At the end, the app gets no new events and calls, and has 5 seconds to finish the
 running ones. Then the app and all processes that it started are asked to end, and the

@@ -64,11 +64,11 @@ the changed files too.
 
 With --kubernetes, remove the control plane from a Kubernetes cluster. Running pods
 keep their sidecars, and the scheduler's volumes keep jobs and reminders for the next
-installation. With --all, also delete these volumes and the CustomResourceDefinitions,
-and with them every Component, Configuration and other Dapr resource in the cluster. The
-command lists the resources first, and saves them to a file for "kubectl apply". It does
-not save jobs: "dapr scheduler export -k" does. The namespace is deleted too if
-"dapr init" created it and it has no other pods.`,
+installation. With --all, also delete these volumes, that of the scheduler's backups,
+and the CustomResourceDefinitions, and with them every Component, Configuration and other
+Dapr resource in the cluster. The command lists the resources first, and saves them to a
+file for "kubectl apply". It does not save jobs: "dapr scheduler export -k" does. The
+namespace is deleted too if "dapr init" created it and it has no other pods.`,
 		Example: `  # Show which files would be removed and which would be kept
   dapr uninstall --dry-run
 
