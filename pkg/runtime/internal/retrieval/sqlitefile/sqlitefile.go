@@ -23,10 +23,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // ErrNoFile is the error of Read and Update before anything was written.
@@ -92,7 +92,7 @@ func New(ctx context.Context, settings metadata.Base, format Format) (*File, err
 // syncOptions makes each commit wait for the disk, unless the file ends with a run of "dapr test". On macOS, only
 // fullfsync empties the drive's cache.
 func syncOptions(settings metadata.Base) string {
-	if disposable, _ := settings.GetProperty(testapi.DisposableSetting); disposable == "true" {
+	if disposable, _ := settings.GetProperty(testhooks.DisposableSetting); disposable == "true" {
 		return "&_pragma=synchronous(OFF)"
 	}
 	return "&_pragma=synchronous(FULL)&_pragma=fullfsync(ON)"
