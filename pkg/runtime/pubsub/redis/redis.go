@@ -39,7 +39,9 @@ type driver struct {
 	// temporary is nil unless the consumerID ends with this sidecar.
 	temporary *temporaryGroups
 
-	trimWarning, unreadWarning rate.Sometimes
+	trimWarning rate.Sometimes
+	// unreadWarnings has a *rate.Sometimes for each topic that has lost events without a subscriber.
+	unreadWarnings sync.Map
 
 	mu sync.Mutex
 	// unreleased has, by topic, the consumers of sessions that could not release their events.
@@ -48,7 +50,7 @@ type driver struct {
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{log: l, unreleased: make(map[string][]string), trimWarning: rate.Sometimes{Interval: time.Hour}, unreadWarning: rate.Sometimes{Interval: time.Hour}}
+	return &driver{log: l, unreleased: make(map[string][]string), trimWarning: rate.Sometimes{Interval: time.Hour}}
 }
 
 // Init connects to the server.

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -14,6 +16,10 @@ import (
 )
 
 var _ broker.RoomMaker = (*driver)(nil)
+
+// freePerShare is the ratio of the free memory to what any topic may keep. Without that share, an idle topic that has filled
+// half of the server would leave a new one only its history.
+const freePerShare = 8
 
 // isOutOfMemory reports whether the server has refused a command because of its maxmemory.
 func isOutOfMemory(err error) bool { return err != nil && redis.IsOOMError(err) }
@@ -40,17 +46,20 @@ func (d *driver) MakeRoom(ctx context.Context, topic string) bool {
 	var result trimResult
 	if err == nil {
 		excess := used - limit/2
-		result, err = d.trim(ctx, topic, max(length*mean-excess, historyBytes), true)
+		share := (limit - used) / freePerShare
+		result, err = d.trim(ctx, topic, max(length*mean-excess, share, historyBytes), true)
 	}
 	d.warnOfTrim(ctx, topic, err)
 	if result.unread > 0 {
-		d.unreadWarning.Do(func() {
+		warning, _ := d.unreadWarnings.LoadOrStore(topic, &rate.Sometimes{Interval: time.Hour})
+		warning.(*rate.Sometimes).Do(func() {
 			d.log.Warnf("the oldest events of the topic %s are deleted, because it has no subscriber and Redis uses over half of its maxmemory", topic)
 		})
 	}
 	length, mean, err = d.measure(ctx, topic)
 	used, limit = d.memory(ctx, topic)
-	return err != nil || limit == 0 || retention.HasRoom(length*mean, limit-used)
+	held := min(length*mean, used) // one large event inflates the mean
+	return err != nil || limit == 0 || retention.HasRoom(held, limit-used)
 }
 
 // isShort reports whether a server uses over half of its maxmemory.
@@ -84,6 +93,9 @@ func (d *driver) LargestHolder(ctx context.Context) (largest retention.Holder, f
 	}
 	if largest.Bytes == 0 {
 		return largest, false
+	}
+	if used, _ := d.memory(ctx, largest.Topic); used > 0 {
+		largest.Bytes = min(largest.Bytes, used)
 	}
 	all, err := d.readersOf(ctx, largest.Topic)
 	if err != nil {

@@ -123,3 +123,21 @@ func TestAFullServerRefusesOnlyTheTopicThatFillsIt(t *testing.T) {
 	}
 	require.EqualValues(t, 1, client.XLen(ctx, "other").Val())
 }
+
+func TestAHalfFullServerLeavesEachTopicRoom(t *testing.T) {
+	t.Parallel()
+	d, ctx := openWith(t, servers.Redis(t), nil), t.Context()
+	require.NoError(t, d.client.ConfigSet(ctx, "maxmemory", "80mb").Err())
+	publishPhotos(t, d, "idle", 400, nil)
+
+	publishPhotos(t, d, "new", 20, nil)
+	require.True(t, d.MakeRoom(ctx, "new"))
+	require.EqualValues(t, 20, d.client.XLen(ctx, "new").Val(), "a new topic keeps its events for its first subscriber")
+
+	require.NoError(t, d.client.XGroupCreateMkStream(ctx, "orders", "billing", "0").Err())
+	for range 3000 {
+		require.NoError(t, d.Publish(ctx, &contrib.PublishRequest{Topic: "orders", Data: []byte("{}")}))
+	}
+	require.NoError(t, d.Publish(ctx, &contrib.PublishRequest{Topic: "orders", Data: make([]byte, 2*historyBytes)}))
+	require.True(t, d.MakeRoom(ctx, "orders"), "one large event does not make a backlog large")
+}
