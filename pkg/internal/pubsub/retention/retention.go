@@ -47,6 +47,7 @@ func (h Holder) String() string {
 	case h.Consumer == "":
 		return largest + ` and no subscriber: subscribe to it, or deal with its dead letters, which "dapr topics" lists`
 	}
-	return fmt.Sprintf(`%s that the subscriber %s has not acknowledged: run or repair that app, or drop its events with "dapr topics unsubscribe %s --app-id %[2]s"`,
+	return fmt.Sprintf(`%s, because the subscriber %s has not acknowledged its events: run or repair that app, or drop them with `+
+		`"dapr topics purge %s --app-id %[2]s". If it is gone for good: "dapr topics unsubscribe %[3]s --app-id %[2]s"`,
 		largest, h.Consumer, h.Topic)
 }

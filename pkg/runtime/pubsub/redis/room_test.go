@@ -112,6 +112,7 @@ func TestAFullServerRefusesOnlyTheTopicThatFillsIt(t *testing.T) {
 		}
 	}
 	require.ErrorContains(t, refusal, broker.ErrFull.Error())
+	require.ErrorContains(t, refusal, "dapr topics purge orders --app-id billing")
 	require.ErrorContains(t, refusal, "dapr topics unsubscribe orders --app-id billing")
 	require.EqualValues(t, accepted, client.XLen(ctx, "orders").Val())
 	require.NoError(t, client.XAdd(ctx, &redis.XAddArgs{Stream: "other", Values: []string{"data", "x"}}).Err(), "other topics have room")

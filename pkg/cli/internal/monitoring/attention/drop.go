@@ -1,6 +1,8 @@
 package attention
 
 import (
+	"strings"
+
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
@@ -10,7 +12,7 @@ import (
 // end of an item's text.
 func (s System) howToDrop(app string, one symptom.Symptom) string {
 	switch {
-	case one.Kind == symptom.Events && one.Topic != "":
+	case one.Kind == symptom.Events && one.Topic != "" && s.row(app).canPurge(one.Name):
 		return s.howToPurge(app, one.Name, one.Topic)
 	case one.Kind == symptom.Jobs:
 		return s.howToDeleteFailing("jobs", schedules.App+"/"+app)
@@ -18,6 +20,18 @@ func (s System) howToDrop(app string, one symptom.Symptom) string {
 		return s.howToDeleteFailing("reminders", schedules.Actor+"/"+one.Name)
 	}
 	return ""
+}
+
+// canPurge reports whether "dapr topics purge" supports a broker of the app, or may do so.
+func (a App) canPurge(pubsub string) bool {
+	for _, sidecar := range a.Sidecars {
+		for _, c := range sidecar.Metadata.Components {
+			if c.Name == pubsub && strings.HasPrefix(c.Type, "pubsub.") {
+				return c.Type == "pubsub.jetstream" || c.Type == "pubsub.redis"
+			}
+		}
+	}
+	return true
 }
 
 func (s System) howToPurge(app, pubsub, topic string) string {

@@ -20,3 +20,12 @@ func TestWaitingWorkHasACommandThatDropsIt(t *testing.T) {
 		require.Contains(t, items[0].Text, want+" -k --namespace north")
 	}
 }
+
+func TestNoCommandIsSuggestedThatTheBrokerLacks(t *testing.T) {
+	subject := symptom.Subject{Kind: symptom.Events, Name: "bus", Topic: "refunds"}
+	app := shop(&symptom.Report{Symptoms: []symptom.Symptom{{Subject: subject, Error: "404", Count: 3, Since: longAgo}}})
+	app.Sidecars[0].Metadata.Components = []struct{ Name, Type string }{{Name: "bus", Type: "pubsub.rabbitmq"}}
+	items, _ := System{Source: cluster, Rows: []App{app}}.Items()
+	require.Len(t, items, 1)
+	require.NotContains(t, items[0].Text, "topics purge")
+}
