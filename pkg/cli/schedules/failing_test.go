@@ -45,7 +45,9 @@ func TestDeleteFailingSparesHealthyJobsAndWorkflows(t *testing.T) {
 	}
 	prefixes, err := schedules.Prefixes("ns", "all")
 	require.NoError(t, err)
-	count, err := schedules.Of(&admin).DeleteFailing(t.Context(), prefixes)
+	failing, err := schedules.Of(&admin).Failing(t.Context(), prefixes)
+	require.NoError(t, err)
+	count, err := schedules.Of(&admin).DeleteEach(t.Context(), failing)
 	require.NoError(t, err)
 	require.Equal(t, 2, count)
 	require.ElementsMatch(t, []string{"app/shop/refund", "actor/Cart/ann/expire"}, admin.deleted)

@@ -172,19 +172,23 @@ func (s Scheduler) Delete(ctx context.Context, key schedulerapi.Key) (bool, erro
 	return n > 0, explain(err)
 }
 
-// DeleteFailing is DeleteAll for the jobs whose next firing has failed. It spares those of workflows and delayed events.
-func (s Scheduler) DeleteFailing(ctx context.Context, prefixes []string) (deleted int, _ error) {
-	var keys []schedulerapi.Key
+// Failing returns the jobs with the given Prefixes whose next firing has failed, except those of workflows and delayed events.
+func (s Scheduler) Failing(ctx context.Context, prefixes []string) (keys []schedulerapi.Key, _ error) {
 	for _, prefix := range prefixes {
 		for r, err := range schedulerapi.All(ctx, s.admin, schedulerapi.ListRequest{Prefix: prefix}) {
 			if err != nil {
-				return 0, explain(err)
+				return nil, explain(err)
 			}
 			if r.Attempts > 0 && !reservedactor.Is(r.Key.ActorType) {
 				keys = append(keys, r.Key)
 			}
 		}
 	}
+	return keys, nil
+}
+
+// DeleteEach deletes jobs, and counts them. After an error, some may be deleted.
+func (s Scheduler) DeleteEach(ctx context.Context, keys []schedulerapi.Key) (deleted int, _ error) {
 	for page := range slices.Chunk(keys, schedulerapi.MaxPageJobs) {
 		n, err := s.admin.Delete(ctx, schedulerapi.DeleteRequest{Keys: page})
 		deleted += n

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -48,7 +49,7 @@ func newCmdDelete(opts *options) *cobra.Command {
 
 func newCmdDeleteAll(opts *options) *cobra.Command {
 	var output string
-	var failing bool
+	var failing, yes bool
 	cmd := &cobra.Command{
 		Use:     "delete-all FILTER",
 		Aliases: []string{"da", "delall"},
@@ -61,8 +62,8 @@ func newCmdDeleteAll(opts *options) *cobra.Command {
   event/APP (its delayed events)
   workflow, workflow/APP, workflow/APP/INSTANCE (with their activities)
 
-With --failing, delete only your jobs and reminders that wait for a retry. A recurring
-one is deleted with all its later firings.`,
+With --failing, delete only your jobs and reminders that wait for a retry. The command
+names them and asks, because a recurring one is deleted with all its later firings.`,
 		Example: `  dapr scheduler delete-all app/shop
   dapr scheduler delete-all actor/Cart/ann
   dapr scheduler delete-all actor/Cart --failing`,
@@ -81,7 +82,9 @@ one is deleted with all its later firings.`,
 				}
 				remove := s.DeleteAll
 				if failing {
-					remove = s.DeleteFailing
+					remove = func(ctx context.Context, prefixes []string) (int, error) {
+						return opts.deleteFailing(ctx, s, prefixes, yes)
+					}
 				}
 				n, err := remove(cmd.Context(), prefixes)
 				if err != nil {
@@ -92,6 +95,7 @@ one is deleted with all its later firings.`,
 		},
 	}
 	cmd.Flags().BoolVar(&failing, "failing", false, "Delete only the jobs and reminders whose next firing has failed")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "With --failing: do not ask for confirmation")
 	cmdutil.TypedOutputFlag(cmd, &output, "json", "yaml")
 	return cmd
 }

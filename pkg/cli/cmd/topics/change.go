@@ -92,7 +92,7 @@ instead: all, or those with the IDs or positions. The command asks for confirmat
 				count = &topicapi.Count{Events: int64(len(ids))}
 			}
 			if !yes && count != nil {
-				err = opts.confirm(amount(count, noun) + of(sub))
+				err = cmdutil.ConfirmRemoval(opts.IOStreams, amount(count, noun)+of(sub))
 			} else if !yes {
 				err = errors.New(sub.Problem)
 			}
@@ -122,16 +122,6 @@ func (opts *options) find(ctx context.Context, topic string, deadLetters bool) (
 
 func of(sub topics.Subscriber) string {
 	return printable.Line(fmt.Sprintf(" of %s in the topic %s", sub.AppID, sub.Topic))
-}
-
-func (opts *options) confirm(what string) error {
-	if !opts.IOStreams.IsStdinTTY() {
-		return fmt.Errorf("nothing was removed: confirm the removal of %s with --yes", what)
-	}
-	if yes, err := cmdutil.Confirm(opts.IOStreams.In, opts.IOStreams.ErrOut, "Remove "+what+"?"); yes || err != nil {
-		return err
-	}
-	return errors.New("nothing was removed")
 }
 
 func (opts *options) purge(ctx context.Context, sub topics.Subscriber) error {

@@ -94,7 +94,7 @@ cancel all that one app has published to the topic; the command then asks for co
 			}
 			of := printable.Line(fmt.Sprintf(" of %s in the topic %s", t.AppID, t.Topic))
 			if all && !yes {
-				if err := opts.confirm(amount(&topicapi.Count{Events: t.Events}, "delayed event") + of); err != nil {
+				if err := cmdutil.ConfirmRemoval(opts.IOStreams, amount(&topicapi.Count{Events: t.Events}, "delayed event")+of); err != nil {
 					return err
 				}
 			}

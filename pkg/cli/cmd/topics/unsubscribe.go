@@ -36,7 +36,7 @@ the topic can do that. The command asks for confirmation.`,
 			}
 			subscriber := printable.Line("the subscriber " + sub.AppID + " of the topic " + sub.Topic)
 			if !yes {
-				if err := opts.confirm(subscriber + " and its " + amount(sub.Waiting, "waiting event")); err != nil {
+				if err := cmdutil.ConfirmRemoval(opts.IOStreams, subscriber+" and its "+amount(sub.Waiting, "waiting event")); err != nil {
 					return err
 				}
 			}
