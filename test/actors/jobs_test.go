@@ -237,6 +237,27 @@ func TestJobsReachAnHTTPApp(t *testing.T) {
 	s.WaitMetric(`dapr_component_job_failure_count{app_id="shop",namespace="",operation="job_trigger_op"} 3`)
 }
 
+func TestAPostponedJobKeepsItsDefaultRetries(t *testing.T) {
+	t.Parallel()
+	const failures = 4 // Dapr's policy allows three retries
+	var attempts atomic.Int32
+	app, _ := jobApp(func(*http.Request) int {
+		if attempts.Add(1) <= failures {
+			return http.StatusInternalServerError
+		}
+		return http.StatusOK
+	})
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, app)})
+	scheduleJob(s, "refund", `{"dueTime":"1h"}`)
+	read, err := s.GetJob(t.Context(), &runtimev1.GetJobRequest{Name: "refund"})
+	require.NoError(t, err)
+	read.Job.DueTime = new("0s")
+	_, err = s.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{Job: read.GetJob(), Overwrite: true})
+	require.NoError(t, err)
+	waitNoJobs(s)
+	require.EqualValues(t, failures+1, attempts.Load())
+}
+
 func TestJobsOfANewVersionPassTheOldReplica(t *testing.T) {
 	t.Parallel()
 	m := rig.NewMachine(t)

@@ -11,6 +11,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/nearmiss"
@@ -134,6 +135,9 @@ func (b *Block) Schedule(ctx context.Context, job Job, overwrite bool) error {
 	stored := &schedulerv1.Job{
 		Schedule: job.Schedule, Repeats: job.Repeats, DueTime: job.DueTime, Ttl: job.Ttl, Data: job.GetData(), FailurePolicy: job.GetFailurePolicy(),
 	}
+	if overwrite && b.echoesPolicy(ctx, job) {
+		stored.FailurePolicy = nil
+	}
 	if job.CollapseMissed {
 		schedulerapi.SetCollapse(stored)
 	}
@@ -150,6 +154,15 @@ func (b *Block) Schedule(ctx context.Context, job Job, overwrite bool) error {
 		b.warnNoPort()
 	}
 	return b.schedulingFailure(ctx, job.GetName(), err)
+}
+
+// echoesPolicy reports whether a job has the policy that Get has invented for it, as when an app reads a job to postpone it.
+func (b *Block) echoesPolicy(ctx context.Context, job Job) bool {
+	if !proto.Equal(job.GetFailurePolicy(), schedulerapi.DaprsDefaultPolicy()) {
+		return false
+	}
+	stored, err := b.o.Scheduler.Get(ctx, &schedulerv1.GetJobRequest{Name: job.GetName(), Metadata: b.o.Scheduler.JobMetadata()})
+	return err == nil && stored.GetFailurePolicy() == nil
 }
 
 // Get returns a job.
