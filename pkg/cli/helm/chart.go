@@ -109,6 +109,8 @@ type Target struct {
 	// KubeVersion is the cluster's version, such as "v1.33.0". Empty means a recent
 	// one.
 	KubeVersion string
+	// APIVersions are those that the cluster serves beside the standard ones, such as "security.openshift.io/v1".
+	APIVersions []string
 }
 
 // recentKubernetes is the version used when there is no cluster.
@@ -130,6 +132,7 @@ func (c *Chart) Template(ctx context.Context, t Target, given Values) (*Release,
 		return nil, fmt.Errorf("Kubernetes version: %w", err)
 	}
 	install.KubeVersion = version
+	install.APIVersions = t.APIVersions
 	rendered, err := install.RunWithContext(ctx, parsed, given.copy())
 	if err != nil {
 		return nil, fmt.Errorf("render chart: %w", simplify(err))
