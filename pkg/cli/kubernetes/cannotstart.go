@@ -91,11 +91,11 @@ func (c *Client) StartProblem(ctx context.Context, pod *corev1.Pod) (Problem, bo
 	return t, !t.transient() && !c.kubeletLags(ctx, pod, t)
 }
 
-// kubeletLags reports whether a new pod has failed only because its kubelet is busy, or has not seen a Secret yet. The
+// kubeletLags reports whether a new container has failed only because its kubelet is busy, or has not seen a Secret yet. The
 // kubelet then pulls without credentials, and succeeds when it retries.
 func (c *Client) kubeletLags(ctx context.Context, pod *corev1.Pod, t Problem) bool {
 	switch {
-	case time.Since(pod.CreationTimestamp.Time) > kubeletLag:
+	case time.Since(lastStep(pod)) > kubeletLag:
 		return false
 	case strings.Contains(t.Message, "failed to sync"), strings.Contains(t.Message, "pull QPS exceeded"):
 		return true
@@ -107,6 +107,23 @@ func (c *Client) kubeletLags(ctx context.Context, pod *corev1.Pod, t Problem) bo
 		_, err := c.Clientset.CoreV1().Secrets(pod.Namespace).Get(ctx, secret.Name, metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	})
+}
+
+// lastStep returns since when the kubelet can have tried to start a pod's next container. A pod may first wait for a node,
+// and its init containers for a server.
+func lastStep(pod *corev1.Pod) time.Time {
+	times := []time.Time{pod.CreationTimestamp.Time}
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == corev1.PodScheduled || condition.Type == corev1.PodInitialized {
+			times = append(times, condition.LastTransitionTime.Time)
+		}
+	}
+	for _, status := range pod.Status.InitContainerStatuses {
+		if end := status.State.Terminated; end != nil && end.ExitCode == 0 {
+			times = append(times, end.FinishedAt.Time)
+		}
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
 }
 
 // Refusal returns why the cluster has recently refused a pod of the controller with the given name.

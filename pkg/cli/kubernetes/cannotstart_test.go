@@ -37,6 +37,9 @@ func TestASecretThatTheKubeletHasNotSeenYet(t *testing.T) {
 	require.True(t, stuck(secret), "its password is wrong")
 	pod.CreationTimestamp = metav1.NewTime(time.Now().Add(-2 * kubeletLag))
 	require.True(t, stuck(secret, unseen))
+	waited := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{FinishedAt: metav1.Now()}}
+	pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "wait-for-postgres", State: waited}}
+	require.False(t, stuck(secret, unseen), "the container's turn has only just come")
 }
 
 func TestProblemsThatOnlyEventsShow(t *testing.T) {
