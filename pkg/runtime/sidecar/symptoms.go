@@ -61,6 +61,7 @@ func (s *Sidecar) recordAbsent(category, name, reason string) {
 			reason += nearest.Hint(fmt.Sprintf("%.100s", name), slices.Sorted(maps.Keys(componentsByName(set.Resources))))
 		}
 	}
+	s.symptoms.NoteMissing(symptom.Component, name)
 	s.symptoms.Record(symptom.Subject{Kind: symptom.Component, Name: name}, "", errors.New(reason))
 	s.symptoms.Notify(notice.Notice{Kind: notice.Failure, Title: "a call of the component " + name + " has failed", Cause: reason, Explains: name})
 }

@@ -122,6 +122,7 @@ func (b *Block) runActivity(ctx context.Context, req *protos.ActivityRequest) (*
 	if b.o.MCP == nil || !mcpworkflow.Reserved(req.GetName()) {
 		res, err := b.pool.RunActivity(ctx, req)
 		if err == nil {
+			b.noteIfMissing(req, res)
 			err = b.matcher.CheckActivity(req, res)
 		}
 		return res, err

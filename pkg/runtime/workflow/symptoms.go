@@ -9,6 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
@@ -28,6 +29,13 @@ func (b *Block) recordActivity(req *protos.ActivityRequest, res *protos.Activity
 		err = errors.New(workflowhistory.FailureText(failure))
 	}
 	b.o.Symptoms.Record(symptom.Subject{Kind: symptom.Activity, Name: req.GetName()}, req.GetWorkflowInstance().GetInstanceId(), err)
+}
+
+// noteIfMissing notes an activity that the worker has not registered.
+func (b *Block) noteIfMissing(req *protos.ActivityRequest, res *protos.ActivityResponse) {
+	if failure := res.GetFailureDetails(); failure != nil && workersdk.IsMissingActivity(failure.GetErrorMessage(), req.GetName()) {
+		b.o.Symptoms.NoteMissing(symptom.Activity, req.GetName())
+	}
 }
 
 // Misspelled says why a name of a workflow in a setting looks like a mistake, or returns "".

@@ -15,6 +15,9 @@ type Report struct {
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 	// AppIsDown says that the app has closed its port or fails its health checks. The symptom AppDown follows after Patience.
 	AppIsDown bool `json:"appIsDown,omitempty"`
+	// Missing lists the subjects of the kinds Component and Activity that were asked for in the last minutes, and that the
+	// app lacks. Unlike a symptom, each is listed from its first failure.
+	Missing []Subject `json:"missing,omitempty"`
 }
 
 // Kind says what a symptom is about, and so what its Name is. Readers must expect kinds that they do not know.

@@ -45,6 +45,8 @@ type Recorder struct {
 	byKind map[symptom.Kind]map[symptom.Subject]*failures
 	// standing has the symptoms of Show.
 	standing []*symptom.Symptom
+	// missing has the time of the last call of NoteMissing for each subject.
+	missing map[symptom.Subject]time.Time
 
 	asking sync.Mutex
 	asked  time.Time
@@ -87,7 +89,7 @@ func (s *streak) add(err string, now time.Time) {
 
 // New returns a Recorder that warns of settings in log.
 func New(log *slog.Logger) *Recorder {
-	return &Recorder{log: log, byKind: make(map[symptom.Kind]map[symptom.Subject]*failures)}
+	return &Recorder{log: log, byKind: make(map[symptom.Kind]map[symptom.Subject]*failures), missing: make(map[symptom.Subject]time.Time)}
 }
 
 // Record notes the result of an attempt. item is the part of the subject's work that was tried, such as an event or a

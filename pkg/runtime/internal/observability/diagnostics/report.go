@@ -67,6 +67,7 @@ func (r *Recorder) Report(ctx context.Context) symptom.Report { return r.reportW
 // reportWith merges the symptoms that the sources have found with the recorded ones.
 func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 	report := symptom.Report{Symptoms: []symptom.Symptom{}, AppIsDown: r.appIsDown != nil && r.appIsDown()}
+	report.Missing = r.listMissing()
 	all := slices.Concat(r.lasting(), found)
 	for _, s := range all {
 		hasSameError := func(other symptom.Symptom) bool { return other.Kind != symptom.Logged && other.Error == s.Error }

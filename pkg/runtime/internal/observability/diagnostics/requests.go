@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
@@ -12,7 +13,10 @@ import (
 )
 
 // SetComponents replaces the names of the app's components. The caller must not change the map afterwards.
-func (r *Recorder) SetComponents(names map[string]bool) { r.components.Store(&names) }
+func (r *Recorder) SetComponents(names map[string]bool) {
+	r.components.Store(&names)
+	r.forgetMissing(func(s symptom.Subject, _ time.Time) bool { return s.Kind == symptom.Component && names[s.Name] })
+}
 
 func (r *Recorder) isComponent(name string) bool {
 	known := r.components.Load()
