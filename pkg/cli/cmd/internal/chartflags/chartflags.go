@@ -1,4 +1,4 @@
-// Package chartflags turns the flags that init, upgrade and migrate share into values of the Helm chart.
+// Package chartflags turns the flags that init, upgrade, migrate and deploy share into values of a Helm chart.
 package chartflags
 
 import (

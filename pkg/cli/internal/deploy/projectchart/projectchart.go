@@ -51,7 +51,7 @@ func ServerSelector(release string) string {
 	return Selector(release) + ",app.kubernetes.io/component=server"
 }
 
-// PasswordsSecret names the Secret with the keys postgres and redis. Like the other Secrets, it is no part of the release.
+// PasswordsSecret names the Secret with the Passwords. Like the other Secrets, it is no part of the release.
 func PasswordsSecret(release string) string { return release + "-passwords" }
 
 // FilesSecret names the Secret with the files of local secret stores.
