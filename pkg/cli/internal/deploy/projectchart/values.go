@@ -15,15 +15,24 @@ type Values struct {
 	Images   map[string]string `json:"images,omitempty"`
 	Registry string            `json:"registry,omitempty" generated:"give --image-registry"`
 	// Overrides has the names of the values that the user has given, such as apps.orders.service.
-	Overrides        []string       `json:"overrides,omitempty" generated:"remove it"`
-	Architecture     string         `json:"architecture,omitempty"`
-	ImagePullSecrets []string       `json:"imagePullSecrets,omitempty"`
-	NetworkPolicy    *bool          `json:"networkPolicy,omitempty"`
-	Apps             map[string]App `json:"apps,omitempty"`
-	Defaults         Settings       `json:"defaults,omitzero"`
-	Resources        []Object       `json:"resources,omitempty" generated:"put a resource into the project's resourcesPaths, and requests and limits under defaults.resources"`
-	Postgres         Postgres       `json:"postgres,omitzero"`
-	Redis            Redis          `json:"redis,omitzero"`
+	Overrides        []string             `json:"overrides,omitempty" generated:"remove it"`
+	Architecture     string               `json:"architecture,omitempty"`
+	ImagePullSecrets []string             `json:"imagePullSecrets,omitempty"`
+	NetworkPolicy    *bool                `json:"networkPolicy,omitempty"`
+	Apps             map[string]App       `json:"apps,omitempty"`
+	Defaults         Settings             `json:"defaults,omitzero"`
+	Resources        []Object             `json:"resources,omitempty" generated:"put a resource into the project's resourcesPaths, and requests and limits under defaults.resources"`
+	Components       map[string]Component `json:"components,omitempty"`
+	Postgres         Postgres             `json:"postgres,omitzero"`
+	Redis            Redis                `json:"redis,omitzero"`
+}
+
+// Component changes a Component of the project. Package mapping applies it, and the templates do not read it.
+type Component struct {
+	// Settings replace those of the same name.
+	Settings Texts `json:"settings,omitempty"`
+	// PodLocalData accepts that the component's data ends with each pod.
+	PodLocalData bool `json:"podLocalData,omitempty"`
 }
 
 // Object is a resource, or a part of a pod, as a JSON tree. Unlike the types of Kubernetes, it keeps an empty list.
@@ -70,6 +79,10 @@ type App struct {
 	AssignedPort bool `json:"assignedPort,omitempty"`
 	// Service is the type of the app's Service, or "" for none.
 	Service string `json:"service,omitempty"`
+	// SidecarEnv names the variables of Env that the sidecar gets too.
+	SidecarEnv []string `json:"sidecarEnv,omitempty" generated:"use the annotation dapr.io/env"`
+	// SidecarSecrets has more variables of the sidecar, each with the Secret that has a key of that name.
+	SidecarSecrets Texts `json:"sidecarSecrets,omitempty" generated:"use the annotation dapr.io/env-from-secret"`
 	// EnvRevision changes with the app's Secrets, which replaces its pods.
 	EnvRevision string `json:"envRevision,omitempty" generated:"remove it"`
 }
