@@ -43,7 +43,7 @@ base() {
 	programs /usr/sbin/useradd
 	echo root:x:0:0::/root:/bin/sh >"$root/etc/passwd"
 	echo root:x:0: >"$root/etc/group"
-	echo 'UID_MAX 65533' >"$root/etc/login.defs"
+	printf 'UID_MAX 65533\nHOME_MODE 0700\n' >"$root/etc/login.defs"
 }
 
 libraries() { # copies the shared libraries that the image's programs need
@@ -116,10 +116,11 @@ dotnet_inputs() { from_deps dotnet dotnet; }
 dotnet_image() { # It has no NuGet packages.
 	copy .cache/dotnet/lib/dotnet /usr/share/dotnet '*.resources.dll' '*/ref/*.xml' FSharp DotnetTools 'TestHost*' ./templates
 	ln -s /usr/share/dotnet/dotnet "$root/usr/local/bin"
+	user app 1654 1654
 	# .NET loads OpenSSL only when it runs, so ldd does not name it.
 	ldd /usr/bin/openssl | grep -oP '\s\K/\S+' | xargs cp --dereference --parents --target-directory "$root"
 	variables+=(DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_NOLOGO=true DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_GENERATE_ASPNET_CERTIFICATE=false)
-	variables+=(DOTNET_RUNNING_IN_CONTAINER=true ASPNETCORE_HTTP_PORTS=8080)
+	variables+=(DOTNET_RUNNING_IN_CONTAINER=true ASPNETCORE_HTTP_PORTS=8080 APP_UID=1654)
 }
 
 postgres_home() { find /usr/lib/postgresql -mindepth 1 -maxdepth 1 | sort -V | tail -1; }
@@ -171,6 +172,7 @@ build() { # writes $folder/image.tar in the format of "docker save"
 	)
 }
 
+set -- "${1#docker.io/library/}"
 case $1 in
 python:3.13-slim | python:3.13-alpine) kind=python names=(python:3.13-{slim,alpine}) ;;
 node:22-slim | node:22-alpine) kind=node names=(node:22-{slim,alpine}) ;;

@@ -76,6 +76,12 @@ func New(name, languageName, system string) (*Project, error) {
 	return p, nil
 }
 
+// Dockerfile returns the text of that file in a project of one of Languages.
+func Dockerfile(language string) string {
+	text, _ := templates.ReadFile("_templates/" + language + "/Dockerfile") // fails only for another language
+	return strings.ReplaceAll(string(text), "\r\n", "\n")
+}
+
 func (p *Project) addTemplates(root, name, system string) error {
 	return fs.WalkDir(templates, root, func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {

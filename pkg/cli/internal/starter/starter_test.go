@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -61,9 +62,15 @@ func TestFiles(t *testing.T) {
 			assert.Contains(t, got["dapr.yaml"], "\nname: my-store\nisolated: true ")
 			assert.Contains(t, got["config.yaml"], "name: my-store\n")
 			assert.Regexp(t, `\nUSER [1-9]\d*(:\d+)?\n`, got["Dockerfile"])
-			for _, private := range []string{"secrets.json", "*.state", "*.backup", "*.previous"} { // the manual's names for backups
+			for _, private := range []string{"secrets.json", "*.env", ".env.*", "*.state", "*.backup", "*.previous"} { // the manual's names for backups
 				assert.Contains(t, got[".dockerignore"], "\n**/"+private+"\n")
 				assert.Contains(t, got[".gitignore"], "\n"+private+"\n")
+			}
+			assert.Regexp(t, `\nFROM \w+(\.\w+)+/`, got["Dockerfile"], "CRI-O and Podman refuse an image without its registry")
+			if runtime.GOOS != "windows" {
+				info, err := os.Stat("my-store/secrets.json")
+				require.NoError(t, err)
+				assert.Equal(t, os.FileMode(0o600), info.Mode())
 			}
 			assert.Contains(t, got["dapr.yaml"], "\ndashboard: true\n")
 			assert.Contains(t, got["README.md"], "\ndapr run -f .\ndapr invoke -a orders -m orders -f order.json\n")

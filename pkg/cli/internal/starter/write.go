@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/newfile"
@@ -20,7 +21,7 @@ func (p *Project) Write() error {
 		}
 	}
 	for i, path := range paths {
-		if err := newfile.Write(path, p.files[path]); err != nil {
+		if err := p.write(path); err != nil {
 			for _, written := range paths[:i] {
 				err = errors.Join(err, os.Remove(written))
 			}
@@ -28,4 +29,11 @@ func (p *Project) Write() error {
 		}
 	}
 	return nil
+}
+
+func (p *Project) write(path string) error {
+	if filepath.Base(path) == "secrets.json" {
+		return newfile.WritePrivate(path, p.files[path])
+	}
+	return newfile.Write(path, p.files[path])
 }

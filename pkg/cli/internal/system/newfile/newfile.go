@@ -9,11 +9,16 @@ import (
 )
 
 // Write creates a file and its directory. The error is fs.ErrExist if the path is taken. A failed write leaves no file.
-func Write(path, text string) error {
+func Write(path, text string) error { return write(path, text, 0o644) }
+
+// WritePrivate is Write for a file that only its owner may read.
+func WritePrivate(path, text string) error { return write(path, text, 0o600) }
+
+func write(path, text string, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("create the directory of %s: %w", path, err)
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}

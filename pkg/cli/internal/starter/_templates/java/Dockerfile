@@ -1,10 +1,12 @@
 # The image of all apps. It has no command, because each app runs the one in dapr.yaml.
-FROM maven:3.9-eclipse-temurin-17
-RUN useradd --uid 65532 --user-group --home-dir /app --create-home app
-# The user is a number, because Kubernetes cannot check that a name is not root.
-USER 65532
+FROM docker.io/library/maven:3.9-eclipse-temurin-17
+RUN useradd --uid 65532 --gid 0 --home-dir /app --create-home dapr && chmod -R g=u /app
+ENV HOME=/app
+# OpenShift assigns another user, which is in the group 0. So that group gets the permissions of the files' owner.
+USER 65532:0
 WORKDIR /app
-COPY --chown=65532 . .
-# This downloads and compiles all that the apps need, so they start without a network.
-RUN mvn --batch-mode --quiet spring-boot:run -Dspring-boot.run.skip --projects '!tests'
-RUN mkdir -p .mvn && echo --offline >>.mvn/maven.config
+COPY --chown=65532:0 . .
+# This downloads and compiles all that the apps need, so they start without a network. Java does not read HOME.
+RUN mkdir -p .mvn && echo -Dmaven.repo.local=/app/.m2/repository >>.mvn/maven.config \
+  && mvn --batch-mode --quiet spring-boot:run -Dspring-boot.run.skip --projects '!tests' \
+  && echo --offline >>.mvn/maven.config && chmod -R g=u .

@@ -1,8 +1,10 @@
 # The image of all apps. It has no command, because each app runs the one in dapr.yaml.
-FROM python:3.13-slim
+FROM docker.io/library/python:3.13-slim
 WORKDIR /app
 COPY requirements.txt install.py ./
 RUN PIP_NO_CACHE_DIR=1 python3 install.py
-COPY --chown=65532 . .
-# The user is a number, because Kubernetes cannot check that a name is not root.
-USER 65532:65532
+COPY --chown=65532:0 . .
+# OpenShift assigns another user, which is in the group 0. So that group must be able to read the code.
+RUN find . ! -type l ! -perm -g=r -exec chmod g=u {} +
+ENV HOME=/tmp
+USER 65532:0
