@@ -271,7 +271,7 @@ func TestPush(t *testing.T) {
 
 	ref, err := Reference(strings.TrimPrefix(server.URL, "http://")+"/team", false)
 	require.NoError(t, err)
-	require.NoError(t, Push(t.Context(), ref, index))
+	require.NoError(t, Client{}.Push(t.Context(), ref, index))
 	require.NotZero(t, uploads.Load())
 	there, err := remote.Index(ref)
 	require.NoError(t, err)
@@ -283,7 +283,7 @@ func TestPush(t *testing.T) {
 	require.Equal(t, want, got)
 
 	uploads.Store(0)
-	require.NoError(t, Push(t.Context(), ref, index))
+	require.NoError(t, Client{}.Push(t.Context(), ref, index))
 	require.Zero(t, uploads.Load(), "what is there already is not sent again")
 }
 
@@ -315,7 +315,7 @@ func TestWhatCannotBePushed(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			ref, err := Reference(tt.address+"/team", false)
 			require.NoError(t, err)
-			err = Push(t.Context(), ref, index)
+			err = Client{}.Push(t.Context(), ref, index)
 			require.ErrorContains(t, err, "the registry 127.0.0.1:")
 			require.ErrorContains(t, err, tt.want)
 		})

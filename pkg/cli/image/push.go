@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -16,41 +17,51 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
-// Push uploads the image to a registry. It uses the same logins as the container tools
-// on this machine: their configuration files and credential helpers. Layers that the
-// registry already has are skipped.
-func Push(ctx context.Context, ref name.Tag, index v1.ImageIndex) error {
-	err := remote.WriteIndex(ref, index, remoteOptions(ctx, authn.DefaultKeychain)...)
+// Client talks to registries with the logins and the certificates of Docker and Podman on this machine.
+type Client struct {
+	// Env is the user's environment.
+	Env []string
+	// Engine is "podman" if its logins come before those of Docker.
+	Engine string
+}
+
+// Push uploads the image to a registry. Layers that the registry already has are skipped.
+func (c Client) Push(ctx context.Context, ref name.Tag, index v1.ImageIndex) error {
+	err := remote.WriteIndex(ref, index, c.options(ctx, ref, c.logins())...)
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return explain(ref, err)
+	return c.explain(ref, err)
 }
 
 // CheckPush returns the error that a push to the repository would get. It uploads nothing.
-func CheckPush(ref name.Tag) error {
-	return explain(ref, remote.CheckPushPermission(ref, authn.DefaultKeychain, deadpeer.InternetTransport()))
+func (c Client) CheckPush(ref name.Tag) error {
+	return c.explain(ref, remote.CheckPushPermission(ref, c.logins(), c.transport(ref.RegistryStr())))
 }
 
 // Digest returns that of the image with a tag, or "" if the registry has none.
-func Digest(ctx context.Context, ref name.Tag) (string, error) {
-	found, err := remote.Head(ref, remoteOptions(ctx, authn.DefaultKeychain)...)
+func (c Client) Digest(ctx context.Context, ref name.Tag) (string, error) {
+	found, err := remote.Head(ref, c.options(ctx, ref, c.logins())...)
 	if err == nil {
 		return found.Digest.String(), nil
 	}
 	if hasStatus(err, http.StatusNotFound) {
 		return "", nil
 	}
-	return "", explain(ref, err)
+	return "", c.explain(ref, err)
+}
+
+// Get returns the manifest of an image, or its index.
+func (c Client) Get(ctx context.Context, ref name.Reference) (*remote.Descriptor, error) {
+	return remote.Get(ref, c.options(ctx, ref, c.logins())...)
 }
 
 // IsPrivate reports whether the registry refuses an image to those without a login.
-func IsPrivate(ctx context.Context, ref name.Reference) bool {
-	_, err := remote.Head(ref, remoteOptions(ctx, authn.NewMultiKeychain())...)
+func (c Client) IsPrivate(ctx context.Context, ref name.Reference) bool {
+	_, err := remote.Head(ref, c.options(ctx, ref, authn.NewMultiKeychain())...)
 	return hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden)
 }
 
@@ -59,10 +70,10 @@ func hasStatus(err error, status int) bool {
 	return ok && response.StatusCode == status
 }
 
-func remoteOptions(ctx context.Context, logins authn.Keychain) []remote.Option {
+func (c Client) options(ctx context.Context, ref name.Reference, logins authn.Keychain) []remote.Option {
 	return []remote.Option{
 		remote.WithContext(ctx),
-		remote.WithTransport(deadpeer.InternetTransport()),
+		remote.WithTransport(c.transport(ref.Context().RegistryStr())),
 		remote.WithAuthFromKeychain(logins),
 		remote.WithUserAgent("dapr-cli/" + version.Version()),
 		remote.WithRetryBackoff(remote.Backoff{Duration: 200 * time.Millisecond, Factor: 3, Jitter: 0.1, Steps: 3}),
@@ -70,7 +81,7 @@ func remoteOptions(ctx context.Context, logins authn.Keychain) []remote.Option {
 }
 
 // explain turns a failed push into an error that says what the user can do.
-func explain(ref name.Tag, err error) error {
+func (c Client) explain(ref name.Tag, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -84,7 +95,7 @@ func explain(ref name.Tag, err error) error {
 	registry := ref.RegistryStr()
 	switch {
 	case errors.As(err, &response) && response.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("the registry %s requires authentication: run \"docker login %[1]s\", or another tool that writes ~/.docker/config.json", registry)
+		return fmt.Errorf("the registry %s requires authentication: run \"%s login %[1]s\", or another tool that writes ~/.docker/config.json", registry, cmp.Or(c.Engine, "docker"))
 	case errors.As(err, &response) && response.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("the registry %s does not let this user write to %s: %w", registry, ref.RepositoryStr(), response)
 	case errors.As(err, &response):
@@ -92,7 +103,8 @@ func explain(ref name.Tag, err error) error {
 	case errors.As(err, &lookup):
 		return fmt.Errorf("the registry %s cannot be found: %w; check its name", registry, lookup)
 	case errors.As(err, &unknownCA):
-		return fmt.Errorf("the registry %s has a certificate that this machine does not trust: %w", registry, err)
+		return fmt.Errorf("the registry %s has a certificate that this machine does not trust: %w; put its authority into /etc/docker/certs.d/%[1]s/ca.crt or "+
+			"~/.docker/certs.d/%[1]s/ca.crt, or on Linux name it in SSL_CERT_FILE", registry, err)
 	case errors.As(err, &network):
 		if errors.As(err, &request) {
 			err = request.Err

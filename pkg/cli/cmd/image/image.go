@@ -114,14 +114,6 @@ from this registry, also into a cluster without access to the internet.`,
 	return cmd
 }
 
-// Push does what "dapr image push" does without --from and --bin-dir.
-func Push(ctx context.Context, f *cmdutil.Factory, registry string, plainHTTP bool) error {
-	opts := newOptions(f)
-	opts.registry = registry
-	opts.plainHTTP = plainHTTP
-	return opts.withImage(ctx, opts.push)
-}
-
 func newOptions(f *cmdutil.Factory) *imageOptions {
 	return &imageOptions{Factory: f, released: imagetag.ReleasedImage()}
 }
@@ -268,7 +260,7 @@ func (opts *imageOptions) push(ctx context.Context, ref name.Tag, index v1.Image
 	}
 	done := opts.Status.Spin("Pushing " + ref.String())
 	for i := 0; i < len(refs) && err == nil; i++ {
-		err = image.Push(ctx, refs[i], index)
+		err = image.Client{Env: opts.Env}.Push(ctx, refs[i], index)
 	}
 	done(err)
 	if err != nil {
