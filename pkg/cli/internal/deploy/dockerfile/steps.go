@@ -1,0 +1,191 @@
+package dockerfile
+
+import (
+	"encoding/json"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/textfile"
+)
+
+// textOf returns the text of the files in a directory that match the patterns. The build reports one that cannot be read.
+func textOf(dir string, patterns ...string) string {
+	var all strings.Builder
+	for _, pattern := range patterns {
+		for _, file := range Glob(dir, pattern) {
+			text, _ := textfile.Read(file)
+			all.Write(text)
+		}
+	}
+	return all.String()
+}
+
+// localRequirement matches a line of requirements.txt that may need other files.
+var localRequirement = regexp.MustCompile(`(?m)^\s*[-.]|file:`)
+
+func (s *steps) addPython(app App, dir string) bool {
+	const venv = "python3 -m venv /app/.venv"
+	const install = "pip install --no-cache-dir --requirement requirements.txt"
+	s.dependencies = []string{"ENV PATH=/app/.venv/bin:$PATH PYTHONUNBUFFERED=1"}
+	program := path.Base(app.Command[0])
+	isProject := has(dir, "pyproject.toml") && !has(dir, "requirements.txt")
+	switch {
+	case program == "poetry" || isProject && has(dir, "poetry.lock"):
+		s.tools = []string{"RUN pip install --no-cache-dir poetry", "ENV VIRTUAL_ENV=/app/.venv"}
+		s.buildIn(dir, venv, "poetry install --no-root")
+	case program == "uv" || isProject:
+		s.tools = []string{"RUN pip install --no-cache-dir uv", "ENV UV_PROJECT_ENVIRONMENT=/app/.venv UV_NO_SYNC=1"}
+		if has(dir, "pyproject.toml") {
+			s.buildIn(dir, "uv sync --no-cache")
+		} else if has(dir, "requirements.txt") {
+			s.buildIn(dir, venv, install)
+		}
+	case !has(dir, "requirements.txt"):
+		s.buildIn(s.context, venv)
+	case dir != s.context || localRequirement.MatchString(textOf(dir, "requirements.txt")):
+		s.buildIn(dir, venv, install)
+	default:
+		s.dependencies = append(s.dependencies, "COPY --chown=65532:0 requirements.txt ./", run(venv, install))
+	}
+	return true
+}
+
+// buildIn sets the commands of the build, and the directory in which they run. The context must be final.
+func (s *steps) buildIn(dir string, commands ...string) {
+	if dir != s.context {
+		s.build = []string{"cd " + argument(s.context, dir)}
+	}
+	s.build = append(s.build, commands...)
+}
+
+// packageFile has what a build needs of a package.json.
+type packageFile struct {
+	Workspaces any
+	Scripts    struct{ Build string }
+}
+
+func readPackage(dir string) (p packageFile) {
+	_ = json.Unmarshal([]byte(textOf(dir, "package.json")), &p) // the build reports a mistake
+	return p
+}
+
+func (s *steps) addNode(app App, dir string) bool {
+	workspace := dir
+	for _, above := range slices.Backward(Upward(dir, app.Top)) {
+		if has(above, "pnpm-workspace.yaml") || readPackage(above).Workspaces != nil {
+			workspace = above
+		}
+	}
+	s.include(workspace, app.Top)
+	program := path.Base(app.Command[0])
+	switch {
+	case program == "pnpm" || has(workspace, "pnpm-lock.yaml"):
+		s.tools = []string{"RUN npm install --global pnpm"}
+		s.buildIn(workspace, "pnpm install")
+	case program == "yarn" || has(workspace, "yarn.lock"):
+		s.buildIn(workspace, "yarn install")
+	case has(workspace, "package.json"):
+		s.buildIn(workspace, "npm install --no-audit --no-fund")
+	}
+	if readPackage(dir).Scripts.Build != "" && !slices.Contains(app.Command, "dev") {
+		s.build = append(s.build, "npm run build --prefix "+argument(workspace, dir))
+	}
+	return true
+}
+
+func (s *steps) addGo(app App, dir string) bool {
+	for _, above := range Upward(dir, app.Top) {
+		if has(above, "go.work") {
+			s.include(above, app.Top)
+		}
+	}
+	// Each "replace" of a module by a directory.
+	for _, match := range localModule.FindAllStringSubmatch(textOf(dir, "go.mod"), -1) {
+		s.include(filepath.Join(dir, match[1]), app.Top)
+	}
+	if has(dir, "go.mod") {
+		s.buildIn(app.Code, "go build -o /dev/null ./...")
+	}
+	return true
+}
+
+var localModule = regexp.MustCompile(`=>\s*(\.\.\S*)`)
+
+// include widens the context until it has a path, but not beyond top.
+func (s *steps) include(name, top string) {
+	for _, dir := range Upward(s.context, top) {
+		if Contains(dir, name) {
+			s.context = dir
+			return
+		}
+	}
+}
+
+// javaVersion matches a version after that of the starter, in the settings of Maven or Gradle.
+var javaVersion = regexp.MustCompile(`(?:<(?:java\.version|maven\.compiler\.\w+|release)>|JavaLanguageVersion\.of\(|JavaVersion\.VERSION_|Compatibility = ['"]?)(2\d)\b`)
+
+func (s *steps) addJava(app App, dir string) bool {
+	parent := dir
+	for _, above := range Upward(dir, app.Top)[1:] {
+		if strings.Contains(textOf(above, "pom.xml"), "<module>") || has(above, "settings.gradle*") {
+			parent = above
+		}
+	}
+	s.include(parent, app.Top)
+	if match := javaVersion.FindStringSubmatch(textOf(dir, "pom.xml", "build.gradle*") + textOf(parent, "pom.xml", "build.gradle*")); match != nil {
+		s.version = match[1]
+	}
+	// Maven's image sets this variable to a directory, which its wrapper takes for arguments.
+	s.dependencies = []string{`ENV MAVEN_CONFIG="" MAVEN_ARGS=-Dmaven.repo.local=/app/.m2/repository GRADLE_USER_HOME=/app/.gradle`}
+	switch {
+	case has(dir, "pom.xml"):
+		s.buildIn(parent, "mvn --batch-mode --quiet -DskipTests install")
+	case has(dir, "gradlew"):
+		s.buildIn(dir, "chmod +x gradlew", "./gradlew --no-daemon assemble")
+	case has(parent, "gradlew"):
+		s.buildIn(parent, "chmod +x gradlew", "./gradlew --no-daemon assemble")
+	default:
+		return false
+	}
+	return true
+}
+
+var (
+	projectReference = regexp.MustCompile(`<ProjectReference\s+Include="([^"]+)"`)
+	targetFramework  = regexp.MustCompile(`<TargetFrameworks?>net(\d+\.\d)`)
+)
+
+func (s *steps) addDotnet(app App, dir string) bool {
+	projects := Glob(dir, "*.csproj")
+	if len(projects) == 0 {
+		return false
+	}
+	settings := textOf(dir, "*.csproj")
+	for _, above := range Upward(dir, app.Top) {
+		if has(above, "Directory.*.props", "[Nn]u[Gg]et.[Cc]onfig") {
+			s.include(above, app.Top)
+			settings += textOf(above, "Directory.Build.props")
+		}
+	}
+	// The list grows while the loop follows the references.
+	needed := []string{dir}
+	for i := 0; i < len(needed); i++ {
+		for _, match := range projectReference.FindAllStringSubmatch(textOf(needed[i], "*.csproj"), -1) {
+			other := filepath.Dir(filepath.Join(needed[i], strings.ReplaceAll(match[1], `\`, "/")))
+			if Contains(app.Top, other) && !slices.Contains(needed, other) {
+				needed = append(needed, other)
+				s.include(other, app.Top)
+			}
+		}
+	}
+	if match := targetFramework.FindStringSubmatch(settings); match != nil {
+		s.version = match[1]
+	}
+	for _, project := range projects {
+		s.build = append(s.build, "dotnet build "+argument(s.context, project))
+	}
+	return true
+}
