@@ -2,12 +2,11 @@
 package appimage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/lastlines"
+	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -31,28 +31,31 @@ type Builder struct {
 	// Registry is a host with an optional path. Insecure allows plain HTTP.
 	Registry string
 	Insecure bool
+	// Local takes the images in place of a registry, unless it is nil.
+	Local *Local
 	// Architecture is that of the nodes, such as amd64, or "" for that of the engine.
 	Architecture string
 }
 
-// Check finds an engine that responds, and verifies that the user may push the images. It changes nothing.
-func (b *Builder) Check(ctx context.Context, images []string) error {
-	if err := b.chooseEngine(ctx); err != nil {
-		return err
-	}
-	for _, repository := range images {
+// Client returns one with the engine's logins.
+func (b *Builder) Client() image.Client { return image.Client{Env: b.Env, Engine: b.Engine} }
+
+// CheckRegistry verifies that the user may push to repositories of the registry. It changes nothing.
+func (b *Builder) CheckRegistry(repositories []string) error {
+	for _, repository := range repositories {
 		ref, err := b.reference(repository, "latest")
 		if err != nil {
 			return err
 		}
-		if err := image.CheckPush(ref); err != nil {
+		if err := b.Client().CheckPush(ref); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *Builder) chooseEngine(ctx context.Context) error {
+// ChooseEngine finds an engine that responds.
+func (b *Builder) ChooseEngine(ctx context.Context) error {
 	candidates := Engines()
 	if b.Engine != "" {
 		candidates = []string{b.Engine}
@@ -74,39 +77,9 @@ func (b *Builder) chooseEngine(ctx context.Context) error {
 	return fmt.Errorf("the apps' images need %s: install it, or name finished images in containerImage", strings.Join(candidates, " or "))
 }
 
-var imageID = regexp.MustCompile(`^(?:sha256:)?([0-9a-f]{64})$`)
-
-// Build builds the Dockerfile in a directory, and returns the image's tag. The tag changes only with the image, so a
-// registry keeps the images of earlier revisions.
-func (b *Builder) Build(ctx context.Context, repository, dir string) (name.Tag, error) {
-	temporary, err := os.MkdirTemp("", "dapr-build-")
-	if err != nil {
-		return name.Tag{}, err
-	}
-	defer os.RemoveAll(temporary)
-	idFile := filepath.Join(temporary, "id")
-	args := []string{"build", "--iidfile", idFile}
-	if b.Architecture != "" {
-		args = append(args, "--platform", "linux/"+b.Architecture)
-	}
-	if err := b.run(ctx, append(args, dir)...); err != nil {
-		return name.Tag{}, err
-	}
-	written, _ := os.ReadFile(idFile) // a missing file has no ID either
-	id := imageID.FindStringSubmatch(strings.TrimSpace(string(written)))
-	if id == nil {
-		return name.Tag{}, fmt.Errorf(`"%s build" has not reported the ID of an image: use a builder that loads its images into the engine`, b.Engine)
-	}
-	ref, err := b.reference(repository, id[1][:12])
-	if err != nil {
-		return name.Tag{}, err
-	}
-	return ref, b.run(ctx, "tag", id[0], ref.String())
-}
-
 // Find returns the reference with the digest of an image that Build has made, or "" if the registry lacks the image.
-func Find(ctx context.Context, ref name.Tag) (string, error) {
-	digest, err := image.Digest(ctx, ref)
+func (b *Builder) Find(ctx context.Context, ref name.Tag) (string, error) {
+	digest, err := b.Client().Digest(ctx, ref)
 	if digest == "" {
 		return "", err
 	}
@@ -116,7 +89,7 @@ func Find(ctx context.Context, ref name.Tag) (string, error) {
 // Push pushes an image unless the registry has it, and returns its reference with the digest.
 func (b *Builder) Push(ctx context.Context, ref name.Tag) (string, error) {
 	// Some registries deny the lookup of a repository that does not exist yet. The push reports a lasting error.
-	if pinned, _ := Find(ctx, ref); pinned != "" {
+	if pinned, _ := b.Find(ctx, ref); pinned != "" {
 		return pinned, nil
 	}
 	args := []string{"push", ref.String()}
@@ -126,7 +99,7 @@ func (b *Builder) Push(ctx context.Context, ref name.Tag) (string, error) {
 	if err := b.run(ctx, args...); err != nil {
 		return "", err
 	}
-	pinned, err := Find(ctx, ref)
+	pinned, err := b.Find(ctx, ref)
 	if pinned == "" && err == nil {
 		err = fmt.Errorf("%s has pushed %s, but the registry at that address does not have it: use an address that means the same to the engine and to this machine", b.Engine, ref)
 	}
@@ -142,16 +115,21 @@ func (b *Builder) Options() []name.Option {
 }
 
 func (b *Builder) reference(repository, tag string) (name.Tag, error) {
-	return name.NewTag(b.Registry+"/"+repository+":"+tag, b.Options()...)
+	return name.NewTag(cmp.Or(b.Registry, LocalRegistry)+"/"+repository+":"+tag, b.Options()...)
 }
 
-// run runs the engine. Its error has the engine's last lines.
+// run runs the engine, and drops its output.
 func (b *Builder) run(ctx context.Context, args ...string) error {
+	return b.execute(ctx, nil, b.Engine, args...)
+}
+
+// execute runs a program. Its error has the program's last lines, also those of its standard output if stdout is nil.
+func (b *Builder) execute(ctx context.Context, stdout io.Writer, program string, args ...string) error {
 	// An attestation has the time of its build, and would give the same code a new digest each time.
 	env := slices.Concat([]string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"}, b.Env)
-	cmd := lookpath.Command("", env, b.Engine, args...)
+	cmd := lookpath.Command("", env, program, args...)
 	var output lastlines.Writer
-	cmd.Stdout = &output
+	cmd.Stdout = cmp.Or[io.Writer](stdout, &output)
 	cmd.Stderr = &output
 	cmd.WaitDelay = time.Second // a plugin of the engine may hold the pipe open
 	if err := cmd.Start(); err != nil {
@@ -162,5 +140,7 @@ func (b *Builder) run(ctx context.Context, args ...string) error {
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return printable.KeepLines(fmt.Errorf("\"%s %s\" has failed (%w):\n  %s", b.Engine, args[0], err, strings.Join(output.Lines(), "\n  ")))
+	// Docker's old builder colours what a step writes to its standard error, also without a terminal.
+	lines := strings.TrimSpace(iostreams.Plain(strings.Join(output.Lines(), "\n  ")))
+	return printable.KeepLines(fmt.Errorf("\"%s %s\" has failed (%w):\n  %s", program, args[0], err, lines))
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
@@ -26,28 +25,36 @@ type dockerConfig struct {
 	Auths auths `json:"auths"`
 }
 
-// providePullSecret lets the nodes pull private images with the user's logins, unless the values name other Secrets.
-func (d *Deployment) providePullSecret(ctx context.Context, images []string) error {
-	if len(d.given.ImagePullSecrets) > 0 {
-		return nil
+// providePullSecret lets the nodes pull private images with the user's logins, unless the values name other Secrets. It
+// returns the value of imagePullSecrets.
+func (d *Deployment) providePullSecret(ctx context.Context, given, images []string) ([]string, error) {
+	if len(given) > 0 {
+		return given, nil
 	}
 	stored, err := d.storedLogins(ctx, d.Namespace)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	slices.Sort(images)
-	logins, err := d.loginsFor(ctx, stored, slices.Compact(images)...)
+	logins, err := d.loginsFor(ctx, stored, slices.Compact(slices.Sorted(slices.Values(images)))...)
 	if err != nil {
-		return err
-	}
-	if len(logins) > 0 || len(stored) > 0 {
-		d.Values.Put([]any{pullSecret}, "imagePullSecrets")
+		return nil, err
 	}
 	if err := d.storeLogins(ctx, d.Namespace, logins); err != nil {
-		return err
+		return nil, err
 	}
 	d.refreshControlPlane(ctx, logins)
-	return nil
+	if len(logins) == 0 && len(stored) == 0 {
+		return nil, nil
+	}
+	return []string{pullSecret}, nil
+}
+
+// pullSecrets is providePullSecret for a dry run.
+func (d *Deployment) pullSecrets(ctx context.Context, given []string) []string {
+	if stored, _ := d.storedLogins(ctx, d.Namespace); len(stored) > 0 && len(given) == 0 { // a deployment reports the error
+		return []string{pullSecret}
+	}
+	return given
 }
 
 // refreshControlPlane replaces the logins that the control plane has from an earlier deployment, because they may expire.
@@ -79,8 +86,8 @@ func (d *Deployment) loginsFor(ctx context.Context, stored auths, images ...stri
 			return nil, fmt.Errorf("the image %q: %w", text, err)
 		}
 		registry := ref.Context().RegistryStr()
-		login := loginTo(ctx, ref.Context())
-		if login == nil || !image.IsPrivate(ctx, ref) {
+		login := d.Builder.Client().Login(ctx, ref.Context())
+		if login == nil || !d.Builder.Client().IsPrivate(ctx, ref) {
 			continue
 		}
 		_, isAllowed := stored[registry]
@@ -94,19 +101,6 @@ func (d *Deployment) loginsFor(ctx context.Context, stored auths, images ...stri
 		}
 	}
 	return logins, nil
-}
-
-// loginTo returns the user's name and password for a repository, or nil. A kubelet cannot use other kinds of logins.
-func loginTo(ctx context.Context, repository name.Repository) *authn.AuthConfig {
-	authenticator, err := authn.Resolve(ctx, authn.DefaultKeychain, repository)
-	if err != nil {
-		return nil
-	}
-	login, err := authn.Authorization(ctx, authenticator)
-	if err != nil || login.Password == "" {
-		return nil
-	}
-	return &authn.AuthConfig{Username: login.Username, Password: login.Password}
 }
 
 func (d *Deployment) askForLogin(registry string) (yes bool, err error) {
