@@ -269,6 +269,9 @@ func (r *reader) path(field, base, given string, isDir bool) string {
 // existing returns the absolute path of a file or directory, or "" if it is not given or does not
 // exist.
 func (r *reader) existing(field, base, given string) string {
+	if slashed := strings.ReplaceAll(given, `\`, "/"); slashed != given && exists(filepath.Join(base, slashed)) && !exists(filepath.Join(base, given)) {
+		given = slashed // The file was written on Windows.
+	}
 	path := given
 	switch rest, below := strings.CutPrefix(filepath.ToSlash(given), "~/"); {
 	case given == "":
@@ -353,6 +356,7 @@ func (r *reader) app(field, base string, f one, common shared) App {
 	}
 	return App{
 		RunOptions: o, RuntimePath: f.RuntimePath, Image: f.ContainerImage, CreateService: f.CreateService,
+		RunsOnce:   f.Restart != "" && o.Restart == runner.RestartNever,
 		PullPolicy: r.choice(field+".containerImagePullPolicy", f.ContainerImagePullPolicy, "Always", "IfNotPresent", "Never"),
 	}
 }

@@ -55,6 +55,8 @@ type App struct {
 	// app reachable from outside the cluster.
 	Image, PullPolicy string
 	CreateService     bool
+	// RunsOnce says that the file has "restart: no" for the app, although that is the default.
+	RunsOnce bool
 	// FileVariables has the sorted names of the variables in Env whose values come from an envFile.
 	FileVariables []string
 	// ClusterNamespace is the namespace in the app's manifests. A run file does not set it, and empty means Namespace.

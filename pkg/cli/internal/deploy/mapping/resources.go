@@ -3,30 +3,25 @@ package mapping
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
-
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
 // resources collects those of all apps.
 type resources struct {
 	*Project
-	home string
-	apps []runfile.App
+	// file has the apps with the IDs that they have on this machine, in the order of Project.apps.
+	file *runfile.File
 	used []*used
-	// leftOut names the defaults of "dapr init" that cannot work in a cluster.
-	leftOut []string
-	// configurations has the name of each Configuration by its JSON form.
-	configurations map[string]string
+	// loaded has the documents that an app loads on this machine.
+	loaded map[resource.Source]bool
 }
 
 // used is a resource with the apps that load it.
@@ -35,6 +30,49 @@ type used struct {
 	apps []string
 	// dir is where its relative paths start.
 	dir string
+	// isDefault says that "dapr init" has written it.
+	isDefault bool
+	place     place
+}
+
+// component returns nil for another kind.
+func (u *used) component() *resource.Component {
+	c, _ := u.Resource.(*resource.Component)
+	return c
+}
+
+// loadResources maps the resources in the apps' directories.
+func (p *Project) loadResources(file *runfile.File) *resources {
+	r := &resources{Project: p, file: file, loaded: make(map[resource.Source]bool)}
+	var own, initial []*used
+	for i, app := range file.Apps {
+		for _, one := range r.load(app) {
+			u := &used{Resource: one, apps: []string{p.apps[i].AppID}, dir: app.ComponentDir(), isDefault: defaults.IsFile(one.Head().Source.File)}
+			if u.isDefault {
+				initial = append(initial, u)
+			} else {
+				own = append(own, u)
+			}
+		}
+	}
+	var leftOut []string
+	for _, u := range slices.Concat(own, initial) {
+		if r.mapResource(u) {
+			r.add(u)
+		} else if !slices.Contains(leftOut, u.Head().Name()) {
+			leftOut = append(leftOut, u.Head().Name())
+		}
+	}
+	if len(leftOut) > 0 {
+		r.warn("These default components keep their data in local files, and are left out: %s. If the apps use one, give them one with a server", strings.Join(leftOut, ", "))
+	}
+	for _, u := range r.used {
+		r.checkLocalSecrets(u.Resource)
+	}
+	r.keepApart()
+	r.checkGivenNames()
+	r.nameLeftOut()
+	return r
 }
 
 // namespaceOf returns the namespace that the files of an app use for it on this machine.
@@ -42,11 +80,22 @@ func namespaceOf(app runfile.App) string {
 	return cmp.Or(process.Lookup(app.Env, "NAMESPACE"), runfile.Namespace)
 }
 
-// addComponentsOf adds the resources in an app's directories.
-func (r *resources) addComponentsOf(app runfile.App) {
-	// Without a namespace of its own, the app is protected by the policies of every namespace on this machine too.
-	filter := resource.Filter{AppID: app.AppID, Namespace: namespaceOf(app), PoliciesOfAllNamespaces: process.Lookup(app.Env, "NAMESPACE") == ""}
-	loaded, err := resource.Disk{Folders: app.ResourcesPaths, Filter: filter}.Load(context.Background())
+func (r *resources) directoriesOf(app runfile.App) []string {
+	if len(app.ResourcesPaths) == 0 && r.options.Machine.DefaultResources != "" {
+		return []string{r.options.Machine.DefaultResources}
+	}
+	return app.ResourcesPaths
+}
+
+// load returns what an app's sidecar loads on this machine, except its Configuration.
+func (r *resources) load(app runfile.App) (all []resource.Resource) {
+	// Without a namespace, a sidecar has the resources of every namespace.
+	filter := resource.Filter{AppID: app.AppID, Namespace: process.Lookup(app.Env, "NAMESPACE")}
+	if r.file.ProjectDir != "" {
+		filter.Namespace = runfile.Namespace
+		filter.PoliciesOfAllNamespaces = true
+	}
+	loaded, err := resource.Disk{Folders: r.directoriesOf(app), Filter: filter}.Load(context.Background())
 	if err != nil {
 		r.refuse("%v", err)
 	}
@@ -57,9 +106,11 @@ func (r *resources) addComponentsOf(app runfile.App) {
 	for _, one := range loaded.Resources {
 		if one.Head().Kind != resource.KindConfiguration {
 			r.report(one.Head().Warnings)
-			r.add(one, app)
+			r.loaded[one.Head().Source] = true
+			all = append(all, one)
 		}
 	}
+	return all
 }
 
 // report shows the mistakes with which a resource still loads. A sidecar in the cluster cannot, because it gets only the
@@ -74,71 +125,113 @@ func (r *resources) report(warnings []*resource.Error) {
 	}
 }
 
-func (r *resources) add(one resource.Resource, app runfile.App) {
-	h := one.Head()
-	i := slices.IndexFunc(r.used, func(u *used) bool { return u.Head().Kind == h.Kind && u.Head().Name() == h.Name() })
-	if i < 0 {
-		r.used = append(r.used, &used{Resource: one, apps: []string{app.AppID}, dir: app.ComponentDir()})
+// mapResource changes a resource for the target. It returns false for one that is left out.
+func (r *resources) mapResource(u *used) bool {
+	h := u.Head()
+	r.applyGiven(u.Resource)
+	if c := u.component(); c != nil && !r.mapComponent(u, c) {
+		return false
+	}
+	if server, isServer := u.Resource.(*resource.MCPServer); isServer && httpOf(server) == nil {
+		r.refuse("%s: the MCPServer %s runs a program, which the sidecar's image does not have: serve it over HTTP", h.Source, h.Name())
+	}
+	r.checkAddresses(u.Resource)
+	if r.options.Target == Compose {
+		r.checkForCompose(u.Resource)
+	}
+	r.nameResource(h)
+	h.Metadata.Namespace = ""
+	return true
+}
+
+func (r *resources) find(kind, name string) *used {
+	for _, u := range r.used {
+		if u.Head().Kind == kind && u.Head().Name() == name {
+			return u
+		}
+	}
+	return nil
+}
+
+// usedBy returns the resources of an app.
+func (r *resources) usedBy(appID string) (all []resource.Resource) {
+	for _, u := range r.used {
+		if slices.Contains(u.apps, appID) {
+			all = append(all, u.Resource)
+		}
+	}
+	return all
+}
+
+// add adds the resource of one app. The project has only one of each kind and name.
+func (r *resources) add(u *used) {
+	h := u.Head()
+	first := r.find(h.Kind, h.Name())
+	if first == nil {
+		r.used = append(r.used, u)
 		return
 	}
-	first := r.used[i]
-	if !reflect.DeepEqual(r.object(first.Resource), r.object(one)) {
-		r.refuse("%s: the %s %s differs from that in %s, but a namespace has only one with this name: rename one of them", h.Source, h.Kind, h.Name(), first.Head().Source)
+	switch {
+	case r.areEqual(first, u):
+	case !isNamedByApps(h):
+		h.Metadata.Name += "-" + slug(u.apps[0])
+		r.add(u)
+		return
+	case canReplaceDefault(first, u):
+		r.warn("The app %s gets the %s %s of %s, in place of the default of \"dapr init\"", u.apps[0], h.Kind, h.Name(), first.Head().Source)
+	default:
+		r.refuse("%s: the %s %s differs from that in %s, but a deployed project has only one with this name: make them equal, or rename one of them",
+			h.Source, h.Kind, h.Name(), first.Head().Source)
 	}
-	first.apps = append(first.apps, app.AppID)
+	first.apps = append(first.apps, u.apps...)
 }
 
-// finish adds the resources to the values, each for the apps that load it on this machine.
-func (r *resources) finish() {
-	for _, u := range r.used {
-		to := &r.Values.Resources
-		if c, isComponent := u.Resource.(*resource.Component); isComponent {
-			if to = r.mapComponent(c, u.dir); to == nil {
-				continue
-			}
+// areEqual ignores the order of settings. An SQLite store is one store, also if its relative path gives each app a file.
+func (r *resources) areEqual(a, b *used) bool {
+	form := func(u *used) projectchart.Object {
+		c := u.component()
+		if c == nil {
+			return r.object(u.Resource, nil)
 		}
-		object := r.object(u.Resource)
-		slices.Sort(u.apps)
-		object["scopes"] = slices.Compact(u.apps)
-		r.checkPortable(u.Head(), object)
-		*to = append(*to, object)
+		sorted := *c
+		sorted.Spec.Version = cmp.Or(c.Spec.Version, "v1")
+		sorted.Spec.Metadata = slices.Clone(c.Spec.Metadata)
+		slices.SortStableFunc(sorted.Spec.Metadata, func(a, b resource.NameValuePair) int { return cmp.Compare(a.Name, b.Name) })
+		return r.object(&sorted, nil)
 	}
-	if len(r.leftOut) > 0 {
-		r.warn("These default components keep their data in local files, and are left out: %s. If the apps use one, give them one with a server", strings.Join(r.leftOut, ", "))
+	isOneStore := a.place.origin == b.place.origin || a.place.written == b.place.written && a.place.written != ""
+	return isOneStore && reflect.DeepEqual(form(a), form(b))
+}
+
+// canReplaceDefault reports whether a component of the project can do for another app what a default of "dapr init" does.
+func canReplaceDefault(own, initial *used) bool {
+	a, b := own.component(), initial.component()
+	return initial.isDefault && a != nil && a.InScope(initial.apps[0]) && categoryOf(a) == categoryOf(b) && isForActors(a) == isForActors(b)
+}
+
+// addToValues adds each resource for the apps that load it on this machine.
+func (r *resources) addToValues() {
+	lists := map[server]*[]projectchart.Object{elsewhere: &r.Values.Resources, onPostgres: &r.Values.Postgres.Components, onRedis: &r.Values.Redis.Components}
+	for _, u := range r.used {
+		apps := slices.Compact(slices.Sorted(slices.Values(u.apps)))
+		list := lists[u.place.server]
+		*list = append(*list, r.object(u.Resource, apps))
+		if c := u.component(); c != nil {
+			r.Components = append(r.Components, Component{Name: c.Name(), Type: c.Spec.Type, Apps: apps, ForActors: isForActors(c)})
+		}
 	}
 }
 
-// object returns the JSON form of a resource, for any namespace and any app.
-func (r *resources) object(one resource.Resource) (object projectchart.Object) {
-	if err := projectchart.Convert(one, &object); err != nil {
-		r.refuse("%s: %v", one.Head().Source, err)
-		return projectchart.Object{}
-	}
-	metadata, _ := object["metadata"].(map[string]any)
-	delete(metadata, "namespace")
-	delete(object, "scopes")
+// object returns a resource as the chart takes it, for the given apps.
+func (r *resources) object(one resource.Resource, scopes []string) projectchart.Object {
+	object := projectchart.Object{}
+	r.convert(one.Head(), one, &object)
+	object["scopes"] = scopes
 	return object
 }
 
-// loopback matches the addresses of this machine, alone or in a URL or a connection string.
-var loopback = regexp.MustCompile(`(?i)(^|[^\w.-])(localhost|127\.\d+\.\d+\.\d+|\[::1\])($|[^\w.-])`)
-
-// checkPortable refuses a resource that depends on this machine. Its messages have no value, which may be a secret.
-func (r *resources) checkPortable(h *resource.Header, object projectchart.Object) {
-	if mistakes := validation.IsDNS1123Subdomain(h.Name()); len(mistakes) > 0 {
-		r.refuse("%s: Kubernetes does not accept the name %q: use lowercase letters, digits and inner dashes, also in the apps", h.Source, h.Name())
-	}
-	if h.Kind == resource.KindSubscription {
-		return
-	}
-	spec, _ := json.Marshal(object["spec"]) // it was decoded from JSON
-	switch {
-	case loopback.Match(spec):
-		r.refuse("%s: the %s %s names this machine, which in a pod is the pod itself: give the server's address, or take it from a secret", h.Source, h.Kind, h.Name())
-	case strings.Contains(string(spec), `"envRef":`):
-		r.refuse("%s: the %s %s has an envRef, but sidecars in a cluster do not get the app's variables: use a secretKeyRef to a store of the type secretstores.local.file",
-			h.Source, h.Kind, h.Name())
-	case h.Kind == resource.KindMCPServer && strings.Contains(string(spec), `"stdio":`):
-		r.refuse("%s: the MCPServer %s runs a program, which the sidecar's image does not have: serve it over HTTP", h.Source, h.Name())
+func (r *resources) convert(h *resource.Header, from, to any) {
+	if err := projectchart.Convert(from, to); err != nil {
+		r.refuse("%s: %v", h.Source, err)
 	}
 }
