@@ -177,7 +177,11 @@ func (r *Readiness) Routes() []httpapi.Route {
 	}
 }
 
-func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
+// missingFor returns what fails a request for /v1.0/healthz.
+func (r *Readiness) missingFor(req *http.Request) []string {
+	if httpapi.Query(req, "only") == "app" {
+		return r.missingOfApp()
+	}
 	events := httpapi.Query(req, "events") == "true"
 	missing := r.missing(events, nil)
 	if r.missingMiddleware != nil {
@@ -186,7 +190,23 @@ func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 	if r.notReceiving != nil && events {
 		missing = append(missing, r.notReceiving()...)
 	}
-	if len(missing) > 0 {
+	return missing
+}
+
+// missingOfApp returns why the app is not up. It ignores the components, so it can be the app's liveness probe.
+func (r *Readiness) missingOfApp() (missing []string) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, target := range []string{TargetApp, TargetAppHealth} {
+		if reason := r.reasons[target]; reason != "" {
+			missing = append(missing, target+": "+reason)
+		}
+	}
+	return missing
+}
+
+func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
+	if missing := r.missingFor(req); len(missing) > 0 {
 		return apierror.New("ERR_HEALTH_NOT_READY", http.StatusInternalServerError, codes.Internal, "dapr is not ready: [%s]", strings.Join(missing, "; "))
 	}
 	if id := httpapi.Query(req, "appid"); id != "" && id != r.appID {

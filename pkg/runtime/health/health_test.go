@@ -36,3 +36,17 @@ func TestABrokenSubscriptionFailsOnlyTheCheckThatAsksForIt(t *testing.T) {
 	require.NoError(t, check("/v1.0/healthz"))
 	require.ErrorContains(t, check("/v1.0/healthz?events=true"), "not known yet")
 }
+
+func TestTheCheckOfTheAppIgnoresEverythingElse(t *testing.T) {
+	r := health.New("a")
+	check := func() error {
+		return r.Routes()[0].Handler(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1.0/healthz?only=app", nil))
+	}
+	r.Set("component store", "connection refused")
+	require.NoError(t, check())
+	r.Set(health.TargetApp, "not listening")
+	require.ErrorContains(t, check(), "app: not listening")
+	r.Set(health.TargetApp, "")
+	r.Set(health.TargetAppHealth, "unhealthy")
+	require.ErrorContains(t, check(), "app health: unhealthy")
+}
