@@ -49,6 +49,8 @@ type Resource struct {
 	Optional bool
 	// order is the place of an open resource in the order of opening.
 	order int
+	// isAdded says that the first list did not have the resource.
+	isAdded bool
 
 	// Open opens the resource, or replaces its old version. It must return when the context ends.
 	Open func(context.Context) error
@@ -69,6 +71,9 @@ type Opener struct {
 	Strict bool
 	// Patience is how long a strict start retries a resource before Run fails.
 	Patience time.Duration
+	// StayReady keeps a resource that is added after the start from making the sidecar unready. In a cluster, all replicas
+	// get it at the same time, so one that cannot connect would take the whole app out of service.
+	StayReady bool
 	// ReportOutdated, if set, receives which resources are in use in an old
 	// version, each with the reason, whenever that changes.
 	ReportOutdated func(string)
@@ -166,7 +171,7 @@ func (o *Opener) Run(ctx context.Context, first []Resource, updates <-chan []Res
 			o.reportComponents()
 		case list := <-updates:
 			// A component that is added after the start must not end the sidecar.
-			o.change(ctx, all, list, nil)
+			o.change(ctx, all, markAdded(list, first), nil)
 		}
 	}
 	select {
@@ -175,6 +180,15 @@ func (o *Opener) Run(ctx context.Context, first []Resource, updates <-chan []Res
 	default:
 		return nil
 	}
+}
+
+// markAdded returns a copy of a list, in which the resources that the first list lacked are marked.
+func markAdded(list, first []Resource) []Resource {
+	list = slices.Clone(list)
+	for i, d := range list {
+		list[i].isAdded = !slices.ContainsFunc(first, func(other Resource) bool { return other.Target == d.Target })
+	}
+	return list
 }
 
 // change opens, replaces and closes resources until all matches the list. It
@@ -323,7 +337,8 @@ func (o *Opener) notReady(d Resource, reason error) {
 		o.markChanged()
 	}
 	o.mu.Unlock()
-	if !d.Optional {
+	isExcused := d.Optional || d.isAdded && o.StayReady
+	if !isExcused {
 		o.ready.Set(d.Target, reason.Error())
 	}
 }

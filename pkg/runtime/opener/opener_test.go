@@ -339,3 +339,21 @@ func TestSecretStoresThatNeedEachOtherFail(t *testing.T) {
 		require.ErrorContains(t, runStrictly(t, []Resource{needy, one, other}), "cannot be opened")
 	})
 }
+
+func TestAnAddedComponentThatCannotConnectLeavesAPodReady(t *testing.T) {
+	for stayReady, missing := range map[bool][]string{true: nil, false: {"component cache: down"}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &fakeOwner{category: "state", failures: map[string]int{"cache": 1000}, err: errors.New("down")}
+			m := newOpener()
+			m.StayReady = stayReady
+			updates := make(chan []Resource)
+			done, end := startUpdated(t, m, updates, declare(b, "store", "v1"))
+			<-done
+			updates <- []Resource{declare(b, "store", "v1"), declare(b, "cache", "v1")}
+			synctest.Wait()
+			require.Equal(t, missing, m.ready.Missing())
+			require.EqualError(t, b.notOpen["cache"], "down", "its own calls get the reason")
+			require.NoError(t, end())
+		})
+	}
+}

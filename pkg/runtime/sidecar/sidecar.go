@@ -201,6 +201,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	s.explainAbsent()
 	s.opener = opener.New(s.ready, s.metrics, s.log)
 	s.opener.Strict = s.o.StrictComponents
+	s.opener.StayReady = s.o.inPod()
 	s.opener.Patience = s.startPatience()
 	s.opener.ReportOutdated = func(text string) {
 		if err := s.extended.SetOutdated(text); err != nil {
