@@ -35,6 +35,11 @@ def nightly() -> None:
     dapr.schedule_job_alpha1(Job(name="refill", schedule="@every 24h"))
 
 
+@app.get("/healthz")
+def check_health() -> None:
+    pass
+
+
 uvicorn.run(app, port=int(os.environ["APP_PORT"]), log_level="warning")
 `
 	javascriptStock = `import { DaprClient } from "@dapr/dapr";
@@ -44,6 +49,7 @@ const dapr = new DaprClient();
 const job = "http://127.0.0.1:" + process.env.DAPR_HTTP_PORT + "/v1.0/jobs/refill";
 
 express()
+  .get("/healthz", (req, res) => res.end())
   .post("/key", async (req, res) => res.json(await dapr.secret.get("secrets", "supplier-key")))
   .post("/nightly", async (req, res) => res.sendStatus((await fetch(job, { method: "POST", body: '{"schedule": "@every 24h"}' })).status))
   .listen(Number(process.env.APP_PORT), "127.0.0.1");

@@ -2,6 +2,8 @@ package starter
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -41,8 +43,10 @@ func TestProjects(t *testing.T) {
 			assert.Contains(t, m.sh(t, "dapr lint my-shop"), "No mistakes")
 			m.sh(t, "cd my-shop && git init --quiet && git add .")
 
+			m.env = append(m.env, "APP_API_TOKEN=as-in-a-deployment")
 			run := m.start(t)
 			checkOneOrder(t, m, run, project.orderStateCalls)
+			checkAccess(t, m)
 			checkApproval(t, m, run)
 			assert.NotContains(t, m.sh(t, "dapr list"), "install")
 			assert.Empty(t, run.Lines("DurableTask"))
@@ -130,6 +134,34 @@ func checkApproval(t *testing.T, m *machine, run *rig.Process) {
 	m.sh(t, "dapr invoke -a orders -m orders/"+id+"/approve")
 	run.WaitLog("Invoice for order " + id + ": piano, 5000")
 	assert.Len(t, run.Lines(waiting), 1)
+}
+
+// checkAccess calls the apps on their own ports, as the clients of a load balancer do.
+func checkAccess(t *testing.T, m *machine) {
+	t.Helper()
+	var apps []struct {
+		AppID   string
+		AppPort int
+	}
+	out, err := m.command("dapr list --output json").Output()
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(out, &apps))
+	require.Len(t, apps, 2)
+	routes := map[string]map[string]int{
+		"orders":  {"GET /healthz": 200, "GET /orders/hat-1": 200, "POST /orders/hat-1/approve": 401},
+		"billing": {"GET /healthz": 200, "GET /invoices/hat-1": 401, "PUT /charges/hat-1": 401, "POST /sales": 401},
+	}
+	for _, app := range apps {
+		for route, want := range routes[app.AppID] {
+			method, path, _ := strings.Cut(route, " ")
+			request, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d%s", app.AppPort, path), nil)
+			require.NoError(t, err)
+			response, err := http.DefaultClient.Do(request)
+			require.NoError(t, err)
+			response.Body.Close()
+			assert.Equal(t, want, response.StatusCode, "%s of %s", route, app.AppID)
+		}
+	}
 }
 
 func checkWatch(t *testing.T, m *machine, run *rig.Process, source string) {

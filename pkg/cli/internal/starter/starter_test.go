@@ -171,21 +171,27 @@ func TestDependabotWatchesEveryProject(t *testing.T) {
 	}
 }
 
-// Otherwise "dapr doctor" warns of the paths in the metrics after a few hundred orders.
-func TestMetricsGroupEachRouteWithAnID(t *testing.T) {
+// The metrics have no real paths, so a route that is not listed has no metrics of its own.
+func TestMetricsNameEachRoute(t *testing.T) {
 	var config struct {
 		Spec struct {
 			Metrics struct {
-				HTTP struct{ PathMatching []string }
+				HTTP struct {
+					IncreasedCardinality *bool
+					PathMatching         []string
+				}
 			}
 		}
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, "_templates/common/config.yaml")), &config))
 	var routes []string
 	code := read(t, "_templates/go/orders/main.go") + read(t, "_templates/go/billing/main.go")
-	for _, match := range regexp.MustCompile(`"[A-Z]+ (/\S*\{\S*)":`).FindAllStringSubmatch(code, -1) {
-		routes = append(routes, match[1])
+	for _, match := range regexp.MustCompile(`"[A-Z]+ (/\S*)":`).FindAllStringSubmatch(code, -1) {
+		if route := match[1]; route != "/healthz" && !strings.HasPrefix(route, "/dapr/") {
+			routes = append(routes, route)
+		}
 	}
 	require.NotEmpty(t, routes)
+	assert.Equal(t, new(false), config.Spec.Metrics.HTTP.IncreasedCardinality)
 	assert.ElementsMatch(t, routes, config.Spec.Metrics.HTTP.PathMatching)
 }

@@ -5,6 +5,8 @@ dashboard: true
 common:
   configFilePath: config.yaml
   resourcesPaths: [resources]
+  enableAppHealthCheck: true  # each app must respond to GET /healthz, or it gets no calls and is not deployed
+  appHealthProbeTimeout: 3000 # milliseconds
   env:
     Logging__LogLevel__Default: Warning
     Logging__LogLevel__Shop: Information
@@ -13,9 +15,9 @@ apps:
   appDirPath: Billing
   appPort: 0                  # a free port, which ASP.NET Core gets too
   command: [dotnet, run]
-  watch: [.]
+  watch: [., ../Access.cs]
 - appID: orders
   appDirPath: Orders
   appPort: 0
   command: [dotnet, run]
-  watch: [.]
+  watch: [., ../Access.cs]

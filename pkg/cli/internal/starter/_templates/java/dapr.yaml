@@ -5,6 +5,8 @@ dashboard: true
 common:
   configFilePath: config.yaml
   resourcesPaths: [resources]
+  enableAppHealthCheck: true  # each app must respond to GET /healthz, or it gets no calls and is not deployed
+  appHealthProbeTimeout: 3000 # milliseconds
   env:
     SPRING_MAIN_BANNERMODE: "off"
     SPRING_MVC_PROBLEMDETAILS_ENABLED: "true"

@@ -3,13 +3,14 @@
 import "./tracing.js";
 import { DaprClient, LogLevel } from "@dapr/dapr";
 import express from "express";
+import { requireSidecar } from "./access.js";
 
 /** @import { Sale } from "./checkout.js" */
 
 const STORE = "statestore";
 
 const dapr = new DaprClient({ logger: { level: LogLevel.Warn } });
-const app = express().use(express.json({ type: ["application/json", "application/cloudevents+json"] }));
+const app = express().use(requireSidecar, express.json({ type: ["application/json", "application/cloudevents+json"] }));
 
 /**
  * @param {string} key
@@ -44,6 +45,8 @@ app.get("/invoices/:id", async (req, res) => {
   if (!invoice) return res.status(404).send("No invoice has this ID.");
   res.json(invoice);
 });
+
+app.get("/healthz", (req, res) => res.end());
 
 app.listen(Number(process.env.APP_PORT), process.env.APP_HOST ?? "127.0.0.1");
 process.once("SIGTERM", () => process.exit()); // The first process of a container would ignore the signal.

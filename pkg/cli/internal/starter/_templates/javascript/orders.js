@@ -3,12 +3,13 @@
 import { currentTrace } from "./tracing.js";
 import { DaprWorkflowClient, WorkflowRuntimeStatus } from "@dapr/dapr";
 import express from "express";
+import { requireSidecar } from "./access.js";
 import { dapr, runtime } from "./checkout.js";
 
 const ENDED = [WorkflowRuntimeStatus.COMPLETED, WorkflowRuntimeStatus.FAILED, WorkflowRuntimeStatus.TERMINATED];
 
 const workflows = new DaprWorkflowClient();
-const app = express().use(express.json());
+const app = express().use(requireSidecar, express.json());
 
 app.post("/orders", async (req, res) => {
   const { id, item, total } = req.body ?? {};
@@ -44,6 +45,8 @@ app.post("/orders/:id/approve", async (req, res) => {
   await workflows.raiseEvent(req.params.id, "approval", true);
   res.status(202).json({ id: req.params.id });
 });
+
+app.get("/healthz", (req, res) => res.end());
 
 await runtime.start();
 app.listen(Number(process.env.APP_PORT), process.env.APP_HOST ?? "127.0.0.1");

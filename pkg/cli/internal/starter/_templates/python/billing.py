@@ -8,6 +8,7 @@ from dapr.clients import DaprClient
 from dapr.ext.fastapi import DaprApp
 from fastapi import Body, FastAPI, HTTPException
 
+from access import require_sidecar
 from models import Sale
 from tracing import continue_trace
 
@@ -16,6 +17,7 @@ STORE = "statestore"
 dapr = DaprClient()
 app = FastAPI()
 app.middleware("http")(continue_trace)
+app.middleware("http")(require_sidecar)
 topics = DaprApp(app)
 
 
@@ -38,6 +40,11 @@ def get_invoice(order_id: str) -> Sale:
     if not invoice:
         raise HTTPException(404, "No invoice has this ID.")
     return Sale.model_validate_json(invoice)
+
+
+@app.get("/healthz")
+async def check_health() -> None:
+    pass
 
 
 if __name__ == "__main__":

@@ -5,6 +5,8 @@ dashboard: true
 common:
   configFilePath: config.yaml
   resourcesPaths: [resources]
+  enableAppHealthCheck: true  # each app must respond to GET /healthz, or it gets no calls and is not deployed
+  appHealthProbeTimeout: 3000 # milliseconds
 steps:                        # run on this machine before the apps
 - name: install
   command: [python3, install.py]

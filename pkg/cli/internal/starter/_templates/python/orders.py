@@ -9,6 +9,7 @@ import uvicorn
 from dapr.ext.workflow import DaprWorkflowClient, WorkflowStatus
 from fastapi import FastAPI, HTTPException
 
+from access import require_sidecar
 from checkout import ONLY_WARNINGS, checkout, runtime
 from models import NewOrder
 from tracing import continue_trace
@@ -26,6 +27,7 @@ async def run_workflows(app: FastAPI) -> AsyncGenerator[None]:
 workflows = DaprWorkflowClient(logger_options=ONLY_WARNINGS)
 app = FastAPI(lifespan=run_workflows)
 app.middleware("http")(continue_trace)
+app.middleware("http")(require_sidecar)
 
 
 # The caller chooses the ID, so a repeated request charges once. The check also covers a late or changed one.
@@ -51,6 +53,11 @@ def approve_order(order_id: str) -> dict[str, str]:
         raise HTTPException(404, "No open order has this ID.")
     workflows.raise_workflow_event(order_id, "approval", data=True)
     return {"id": order_id}
+
+
+@app.get("/healthz")
+async def check_health() -> None:
+    pass
 
 
 if __name__ == "__main__":

@@ -39,6 +39,7 @@ func main() {
 		"PUT /charges/{id}":   a.charge,
 		"POST /sales":         a.writeInvoice,
 		"GET /invoices/{id}":  a.getInvoice,
+		"GET /healthz":        web.Healthy,
 	}))
 }
 

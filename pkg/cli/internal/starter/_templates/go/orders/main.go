@@ -45,6 +45,7 @@ func main() {
 		"POST /orders":              a.placeOrder,
 		"GET /orders/{id}":          a.getOrder,
 		"POST /orders/{id}/approve": a.approveOrder,
+		"GET /healthz":              web.Healthy,
 	}))
 }
 

@@ -30,6 +30,9 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// Healthy is the health check of an app that works as long as it responds.
+func Healthy(context.Context, *http.Request) (int, any) { return http.StatusOK, nil }
+
 // InTrace returns a context in which calls of the sidecar continue a trace, so that one order is one trace.
 func InTrace(ctx context.Context, traceparent string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "traceparent", traceparent)
@@ -39,7 +42,7 @@ func InTrace(ctx context.Context, traceparent string) context.Context {
 func Serve(routes map[string]Handler) error {
 	mux := http.NewServeMux()
 	for pattern, handler := range routes {
-		mux.Handle(pattern, handler)
+		mux.Handle(pattern, requireSidecar(handler))
 	}
 	host := cmp.Or(os.Getenv("APP_HOST"), "127.0.0.1")
 	server := http.Server{Addr: net.JoinHostPort(host, os.Getenv("APP_PORT")), Handler: mux, ReadHeaderTimeout: time.Minute}

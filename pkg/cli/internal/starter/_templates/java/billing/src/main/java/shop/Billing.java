@@ -53,6 +53,9 @@ public class Billing {
     return ResponseEntity.ofNullable(dapr.getState(STORE, "invoice-" + id, Sale.class).block().getValue());
   }
 
+  @GetMapping("/healthz")
+  void checkHealth() {}
+
   /** Forwards the request's trace context, so that one order is one trace. */
   private void save(String key, Object value, String traceparent) {
     dapr.saveState(STORE, key, value).contextWrite(Context.of("traceparent", traceparent)).block();

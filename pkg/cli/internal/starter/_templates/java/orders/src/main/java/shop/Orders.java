@@ -87,6 +87,9 @@ public class Orders {
     return Map.of("id", id);
   }
 
+  @GetMapping("/healthz")
+  void checkHealth() {}
+
   private WorkflowState find(String id) {
     var state = workflows.getWorkflowState(id, true);
     if (state == null || state.getName().isEmpty()) { // The SDK reports a missing instance as running, without a name.
