@@ -113,6 +113,29 @@ updates:
       nuget-template:
         patterns: ["*"]
 
+  - package-ecosystem: docker
+    # A new tag needs a stand-in in test/helpers/baseimages/build.sh.
+    directories:
+      - /pkg/cli/internal/deploy/projectchart/files
+      - /pkg/cli/internal/starter/_templates/csharp
+      - /pkg/cli/internal/starter/_templates/go
+      - /pkg/cli/internal/starter/_templates/java
+      - /pkg/cli/internal/starter/_templates/javascript
+      - /pkg/cli/internal/starter/_templates/python
+    schedule:
+      interval: monthly
+    cooldown:
+      default-days: 7
+    commit-message:
+      prefix: deps
+    ignore:
+      # Another major version of PostgreSQL cannot open the volumes of deployed projects.
+      - dependency-name: "*postgres"
+        update-types: ["version-update:semver-major"]
+    groups:
+      images:
+        patterns: ["*"]
+
   - package-ecosystem: github-actions
     directory: /
     schedule:
