@@ -12,8 +12,6 @@ import (
 	jsonyaml "sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/nearest"
-	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // Overrides are the values that the user has given with --values and --set. The zero value has none.
@@ -112,7 +110,7 @@ func leaves(tree Object) (paths [][]string) {
 // Merge returns all values of a release. From the weakest to the strongest, they are the chart's defaults, the generated
 // values of the run file, the user's defaults, and the user's values for one app.
 //
-// A *helm.ValuesError lists the apps and images that only the user's values have. The result is then valid without them.
+// A *helm.ValuesError lists the user's values that cannot have their effect. The result is then still complete.
 func Merge(generated Values, o Overrides) (Values, error) {
 	defaults, err := chartDefaults()
 	if err != nil {
@@ -124,9 +122,15 @@ func Merge(generated Values, o Overrides) (Values, error) {
 	}
 	given := o.Tree()
 	problems := slices.Concat(
-		removeUnknown(given, "apps", slices.Sorted(maps.Keys(generated.Apps))),
-		removeUnknown(given, "images", slices.Sorted(maps.Keys(generated.Images))),
+		removeUnknown(given, "apps", "apps", slices.Sorted(maps.Keys(generated.Apps))),
+		removeUnknown(given, "images", "images", slices.Sorted(maps.Keys(generated.Images))),
+		removeUnknown(given, "postgres.tablePrefixes", "components of PostgreSQL", generated.Postgres.ComponentNames()),
+		removeUnknown(given, "redis.keyPrefixes", "components of Redis", generated.Redis.ComponentNames()),
+		checkAnnotations("defaults", o.Given.Defaults),
 	)
+	for _, id := range slices.Sorted(maps.Keys(o.Given.Apps)) {
+		problems = append(problems, checkAnnotations("apps."+id, o.Given.Apps[id].Settings)...)
+	}
 	// The chart prefers an app's own value to a default, so the run file's must go.
 	shared, _ := given["defaults"].(Object)
 	for _, path := range leaves(shared) {
@@ -139,26 +143,15 @@ func Merge(generated Values, o Overrides) (Values, error) {
 		return Values{}, err
 	}
 	merged.Overrides = o.Names()
+	merged.Components = nil // The generated components have them already.
+	for _, id := range slices.Sorted(maps.Keys(merged.Apps)) {
+		problems = append(problems, checkLimits("apps."+id, merged.App(id).Resources)...)
+	}
+	problems = slices.Concat(problems, checkLimits("postgres", merged.Postgres.Resources), checkLimits("redis", merged.Redis.Resources))
 	if len(problems) > 0 {
 		return merged, &helm.ValuesError{Problems: problems}
 	}
 	return merged, nil
-}
-
-// removeUnknown removes the entries of a section whose names are not known, and returns a problem for each.
-func removeUnknown(given helm.Values, section string, known []string) (problems []string) {
-	entries, _ := given[section].(Object)
-	has := "no " + section
-	if len(known) > 0 {
-		has = "only the " + section + " " + strings.Join(known, ", ")
-	}
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		if !slices.Contains(known, name) {
-			problems = append(problems, printable.Sprintf("%s.%s: the project has %s%s", section, name, has, nearest.Hint(name, known)))
-			delete(entries, name)
-		}
-	}
-	return problems
 }
 
 func chartDefaults() (defaults Object, err error) {

@@ -111,6 +111,14 @@ type Server struct {
 	Resources    Object   `json:"resources,omitempty"`
 }
 
+// ComponentNames returns the names of the components that use the server.
+func (s Server) ComponentNames() (names []string) {
+	for _, component := range s.Components {
+		names = append(names, helm.Values(component).Text("metadata", "name"))
+	}
+	return names
+}
+
 // Postgres is the server of the state stores.
 type Postgres struct {
 	Server
@@ -161,6 +169,16 @@ func (v Values) App(id string) (app App) {
 func (v Values) Tree() (tree helm.Values, err error) {
 	err = Convert(v, &tree)
 	return tree, err
+}
+
+// TreeWithDefaults is Tree with the chart's defaults that are empty, as the file values.yaml of an export needs them.
+func (v Values) TreeWithDefaults() (helm.Values, error) {
+	defaults, err := chartDefaults()
+	if err != nil {
+		return nil, err
+	}
+	tree, err := v.Tree()
+	return loader.MergeMaps(defaults, tree), err
 }
 
 // Read returns the known values of a tree.

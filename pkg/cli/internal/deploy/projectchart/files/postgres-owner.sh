@@ -17,5 +17,8 @@ SELECT 'CREATE EXTENSION IF NOT EXISTS vector SCHEMA public' FROM pg_available_e
 SELECT format('GRANT ALL ON SCHEMA %I TO dapr', nspname), format('ALTER TABLE %I.%I OWNER TO dapr', nspname, relname)
 FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
 WHERE relkind IN ('r', 'p') AND relowner = 'postgres'::regrole AND nspname !~ '^pg_' AND nspname <> 'information_schema' \gexec
+SELECT format('ALTER FUNCTION %s OWNER TO dapr', pg_proc.oid::regprocedure)
+FROM pg_proc JOIN pg_trigger ON tgfoid = pg_proc.oid JOIN pg_namespace ON pg_namespace.oid = pronamespace
+WHERE proowner = 'postgres'::regrole AND nspname !~ '^pg_' \gexec
 COMMIT;
 SQL

@@ -10,6 +10,8 @@ overrides: []
 architecture: ""
 # The names of the Secrets with which nodes pull images.
 imagePullSecrets: []
+# false leaves out the NetworkPolicy of the apps, for a namespace that has policies of its own.
+networkPolicy: true
 
 # The apps, by app ID. Each can also set the fields of defaults.
 apps: {}
@@ -29,12 +31,20 @@ defaults:
     allowPrivilegeEscalation: false
     capabilities: {drop: [ALL]}
     seccompProfile: {type: RuntimeDefault}
-  # The variables of the app.
+  # Fields of the app container's probes. Without a handler such as httpGet, a probe asks the sidecar about the app.
+  startupProbe: {}
+  readinessProbe: {}
+  livenessProbe: {}
+  # true lets the new code reach its secrets and the network while "dapr deploy" checks its workflows.
+  unsealedCheck: false
+  # The variables of the app. Put a number or a boolean in quotes, here and in annotations.
   env: {}
   # The name of a Secret with more variables, beside RELEASE-env-APP.
   envSecret: ""
   # The annotations of the pod, such as dapr.io/log-level.
   annotations: {}
+  # The annotations of the app's Service, such as those of a cloud's load balancer.
+  serviceAnnotations: {}
   # More fields of the pod, such as serviceAccountName or tolerations.
   pod: {}
 
@@ -46,7 +56,9 @@ postgres:
   components: []
   # The name of a Secret whose key connectionString leads to your own server. The release then has none.
   connectionSecret: ""
-  image: postgres:17-alpine
+  # The tablePrefix of a Component, by its name. Otherwise, the tables on your own server begin with a hash of the namespace.
+  tablePrefixes: {}
+  image: docker.io/library/postgres:17-alpine
   user: 70
   size: 8Gi
   storageClass: ""
@@ -59,7 +71,9 @@ redis:
   # The name of a Secret whose key password belongs to that server.
   passwordSecret: ""
   tls: false
-  image: redis:7-alpine
+  # The keyPrefix of a Component, by its name. Otherwise, the keys on your own server begin with the namespace.
+  keyPrefixes: {}
+  image: docker.io/library/redis:7-alpine
   user: 999
   size: 2Gi
   # Above this much data, such as 1gb, Redis refuses writes. The default is a quarter of the size.

@@ -5,6 +5,12 @@
 {{ dict "app.kubernetes.io/instance" .root.Release.Name "app.kubernetes.io/name" .name "app.kubernetes.io/component" .component | toJson }}
 {{- end }}
 
+{{/* The values of the app .id over the defaults, as JSON. */}}
+{{- define "app" }}{{ mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (get .root.Values.apps .id)) | toJson }}{{ end }}
+
+{{/* The source of a variable that is the key .key of the release's passwords. */}}
+{{- define "password" }}{{ dict "secretKeyRef" (dict "name" (printf "%s-passwords" .root.Release.Name) "key" .key) | toJson }}{{ end }}
+
 {{/* These two are not empty if the release has the server. */}}
 {{- define "hasPostgres" }}{{ if and .Values.postgres.components (not .Values.postgres.connectionSecret) }}true{{ end }}{{ end }}
 {{- define "hasRedis" }}{{ if and .Values.redis.components (not .Values.redis.host) }}true{{ end }}{{ end }}
@@ -27,7 +33,11 @@ securityContext:
 - name: wait-for-{{ .name }}
   image: {{ toJson .server.image }}
   command: [sh, -c, {{ printf "until %s; do sleep 1; done" .test | toJson }}]
-  resources: {requests: {cpu: 10m, memory: 16Mi}}
+  {{- with .env }}
+  env: {{ toJson . }}
+  {{- end }}
+  # A ResourceQuota can demand limits of every container.
+  resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {cpu: 250m, memory: 64Mi}}
   {{- include "serverSecurity" . | nindent 2 }}
 {{- end }}
 
@@ -35,7 +45,7 @@ securityContext:
 {{- define "passwords" -}}
 {{- $all := list }}
 {{- if include "hasPostgres" . }}
-{{- $all = append $all (printf "PROJECT_POSTGRES=%s-passwords:postgres" .Release.Name) }}
+{{- $all = append $all (printf "PROJECT_POSTGRES=%s-passwords:postgres-owner" .Release.Name) }}
 {{- else if .Values.postgres.components }}
 {{- $all = append $all (printf "PROJECT_POSTGRES=%s:connectionString" .Values.postgres.connectionSecret) }}
 {{- end }}
@@ -114,3 +124,6 @@ imagePullSecrets:
 {{- else }} []
 {{- end }}
 {{- end }}
+
+{{/* Not empty if the text means true to the injector. */}}
+{{- define "isTrue" }}{{ if has (trim . | lower) (list "true" "t" "yes" "y" "on" "1") }}true{{ end }}{{ end }}

@@ -1,26 +1,33 @@
 {{- /* Sidecars reload a changed resource, but only the start of a new pod shows that it works. */}}
 {{- $checksum := include (print .Template.BasePath "/resources.yaml") . | sha256sum | trunc 12 }}
-{{- range $id, $own := .Values.apps }}
-{{- $app := mergeOverwrite (deepCopy $.Values.defaults) $own }}
+{{- range $id, $_ := .Values.apps }}
+{{- $app := include "app" (dict "root" $ "id" $id) | fromJson }}
 {{- $labels := include "labels" (dict "root" $ "name" $id "component" "app") }}
 {{- $image := $app.image | default (get $.Values.images ($app.build | default "")) }}
 
-{{- $annotations := dict }}
-{{- range $name, $value := $app.annotations }}
-{{- $_ := set $annotations $name (toString $value) }}
-{{- end }}
+{{- $annotations := deepCopy $app.annotations }}
 {{- $_ := set $annotations "dapr.io/enabled" "true" }}
 {{- $_ := set $annotations "dapr.io/app-id" $id }}
 {{- $_ := set $annotations "kubectl.kubernetes.io/default-container" "app" }}
 {{- $_ := set $annotations "deploy.dapr.io/resources-checksum" $checksum }}
 {{- with $app.port }}{{ $_ := set $annotations "dapr.io/app-port" (toString (int .)) }}{{ end }}
 {{- with $app.envRevision }}{{ $_ := set $annotations "deploy.dapr.io/env-revision" . }}{{ end }}
-{{- range $name, $ours := dict "dapr.io/volume-mounts" "secret-files:/secrets" "dapr.io/env-from-secret" (include "passwords" $) }}
-{{- with list $ours (get $annotations $name) | compact }}{{ $_ := set $annotations $name (join "," .) }}{{ end }}
+{{- if and $app.port (not (hasKey $annotations "dapr.io/app-token-secret")) }}
+{{- $_ := set $annotations "dapr.io/app-token-secret" (printf "%s-passwords" $.Release.Name) }}
+{{- end }}
+{{- $variables := list }}
+{{- range $app.sidecarEnv }}{{ $variables = append $variables (printf "%s=%s" . (get $app.env .)) }}{{ end }}
+{{- $secrets := list (include "passwords" $) }}
+{{- range $name, $secret := $app.sidecarSecrets }}{{ $secrets = append $secrets (printf "%s=%s:%s" $name $secret $name) }}{{ end }}
+{{- range $name, $ours := dict "dapr.io/volume-mounts" (list "secret-files:/secrets") "dapr.io/env" $variables "dapr.io/env-from-secret" $secrets }}
+{{- with append $ours (get $annotations $name) | compact }}{{ $_ := set $annotations $name (join "," .) }}{{ end }}
 {{- end }}
 
-{{- /* Without a Service, only the sidecar calls the app. */}}
+{{- /* Without a Service or a probe of the user's, only the sidecar calls the app. */}}
 {{- $host := ternary "0.0.0.0" "127.0.0.1" (not (empty $app.service)) }}
+{{- range list $app.startupProbe $app.readinessProbe $app.livenessProbe }}
+{{- if pick . "httpGet" "tcpSocket" "grpc" }}{{ $host = "0.0.0.0" }}{{ end }}
+{{- end }}
 {{- $env := dict "APP_ID" $id }}
 {{- with $app.port }}
 {{- $env = merge $env (dict "APP_HOST" $host "APP_PORT" (int .)) }}
@@ -63,7 +70,10 @@ spec:
       {{- include "pullSecrets" $ | nindent 6 }}
       initContainers:
       {{- if include "hasPostgres" $ }}
-      {{- include "waitFor" (dict "root" $ "name" "postgres" "server" $.Values.postgres "test" (printf "pg_isready -h %s-postgres -U postgres -t 2" $.Release.Name)) | nindent 6 }}
+      {{- /* It logs in, because during an upgrade the server's old pod may lack the user. */}}
+      {{- $login := printf "PGCONNECT_TIMEOUT=2 psql -h %s-postgres -U dapr -d postgres -c 'SELECT 1'" $.Release.Name }}
+      {{- $password := dict "name" "PGPASSWORD" "valueFrom" (include "password" (dict "root" $ "key" "postgres-owner") | fromJson) }}
+      {{- include "waitFor" (dict "root" $ "name" "postgres" "server" $.Values.postgres "test" $login "env" (list $password)) | nindent 6 }}
       {{- end }}
       {{- if include "hasRedis" $ }}
       {{- include "waitFor" (dict "root" $ "name" "redis" "server" $.Values.redis "test" (printf "timeout 2 redis-cli -h %s-redis ping" $.Release.Name)) | nindent 6 }}
@@ -82,8 +92,12 @@ spec:
         command: {{ toJson . | replace "$" "$$" }}
         {{- end }}
         env:
-        {{- range $name, $value := mergeOverwrite $env ($app.env | default dict) }}
+        {{- range $name, $value := mergeOverwrite $env $app.env }}
         - {name: {{ toJson $name }}, value: {{ toString $value | replace "$" "$$" | toJson }}}
+        {{- end }}
+        {{- $tokenSecret := get $annotations "dapr.io/app-token-secret" }}
+        {{- if and $tokenSecret (not (hasKey $app.env "APP_API_TOKEN")) }}
+        - {name: APP_API_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson $tokenSecret }}, key: token}}}
         {{- end }}
         envFrom:
         - secretRef: {name: {{ printf "%s-env-%s" $.Release.Name $id | toJson }}, optional: true}
@@ -93,8 +107,7 @@ spec:
         resources: {{ toJson $app.resources }}
         securityContext: {{ toJson $app.securityContext }}
         terminationMessagePolicy: FallbackToLogsOnError
-        # This is the sidecar's port. A pod that the injector has missed must not replace a working one.
-        startupProbe: {tcpSocket: {port: 3501}, periodSeconds: 1, failureThreshold: 180}
+        {{- include "probes" $app | trim | nindent 8 }}
         {{- if and $app.drainSeconds (semverCompare ">=1.30.0-0" $.Capabilities.KubeVersion.Version) }}
         lifecycle: {preStop: {sleep: {seconds: {{ int $app.drainSeconds }}}}}
         {{- end }}
@@ -105,9 +118,33 @@ kind: Service
 metadata:
   name: {{ toJson $id }}
   labels: {{ $labels }}
+  {{- with $app.serviceAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   type: {{ . }}
   selector: {{ $labels }}
-  ports: [{name: http, port: 80, targetPort: {{ required (printf "the app %s has a Service, but no port" $id) $app.port | int }}}]
+  ports: [{name: http, port: 80, targetPort: {{ int $app.port }}}]
+{{- end }}
+{{- if $.Values.networkPolicy }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ printf "%s-app-%s" $.Release.Name $id | toJson }}
+  labels: {{ $labels }}
+spec:
+  podSelector:
+    matchLabels: {{ $labels }}
+  policyTypes: [Ingress]
+  ingress:
+  - from: [{podSelector: {}}]
+  # Other namespaces can scrape the metrics, and call the sidecar, whose access rules decide.
+  - ports:
+    - port: {{ get $annotations "dapr.io/metrics-port" | default "9090" | int }}
+    - port: {{ get $annotations "dapr.io/internal-grpc-port" | default "50002" | int }}
+    {{- if $app.service }}
+    - port: {{ int $app.port }}
+    {{- end }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,23 @@
+{{/*
+The probes of an app's container. They ask the sidecar, which checks the app in its own protocol and on any address.
+So a pod that the injector has missed cannot replace a working one either.
+*/}}
+{{- define "probes" -}}
+{{- $ask := dict "httpGet" (dict "port" 3501 "path" "/v1.0/healthz?only=app") "timeoutSeconds" 3 }}
+{{- $probes := dict "readinessProbe" (merge (dict "periodSeconds" 2) $ask) }}
+
+{{- /* Only an app with a health check can be known to hang. Until it has passed that once, it may still be compiling. */}}
+{{- $hasHealthCheck := include "isTrue" (get .annotations "dapr.io/enable-app-health-check") }}
+{{- if or $hasHealthCheck .livenessProbe }}
+{{- $_ := set $probes "startupProbe" (merge (dict "periodSeconds" 1 "failureThreshold" 900) $ask) }}
+{{- $_ := set $probes "livenessProbe" (merge (dict "periodSeconds" 10 "failureThreshold" 6) $ask) }}
+{{- else }}
+{{- $_ := set $probes "startupProbe" (dict "tcpSocket" (dict "port" 3501) "periodSeconds" 1 "failureThreshold" 180) }}
+{{- end }}
+
+{{- range $name, $probe := deepCopy $probes }}
+{{- $given := get $ $name | default dict }}
+{{- if pick $given "exec" "httpGet" "tcpSocket" "grpc" }}{{ $probe = omit $probe "httpGet" "tcpSocket" }}{{ end }}
+{{ $name }}: {{ mergeOverwrite $probe $given | toJson }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,48 @@
+{{- /* This file renders nothing. It refuses the values that would have no effect, or that a cluster would reject. */}}
+{{- $problems := list }}
+
+{{- $services := dict }}
+{{- if include "hasPostgres" . }}{{ $_ := set $services (printf "%s-postgres" .Release.Name) "PostgreSQL" }}{{ end }}
+{{- if include "hasRedis" . }}{{ $_ := set $services (printf "%s-redis" .Release.Name) "Redis" }}{{ end }}
+{{- range $id, $_ := .Values.apps }}{{ $_ := set $services (printf "%s-dapr" $id) (printf "the sidecars of %s" $id) }}{{ end }}
+
+{{- range $id, $own := .Values.apps }}
+{{- $app := include "app" (dict "root" $ "id" $id) | fromJson }}
+{{- $found := list }}
+{{- if and $app.service (hasKey $services $id) }}
+{{- $found = append $found (printf "service: the Service of %s has this name too; give the app another ID" (get $services $id)) }}
+{{- end }}
+{{- if and $app.service (not $app.port) }}
+{{- $found = append $found "service: the app has no port; give it an appPort in the run file" }}
+{{- end }}
+{{- if and $own.serviceAnnotations (not $app.service) }}
+{{- $found = append $found "serviceAnnotations: the app has no Service; set service, such as LoadBalancer" }}
+{{- end }}
+{{- range $name, $fix := dict "dapr.io/enabled" "remove it" "dapr.io/app-id" "change appID in the run file" "dapr.io/app-port" "set port" }}
+{{- if hasKey $app.annotations $name }}{{ $found = append $found (printf "annotations: the chart sets %s; %s" $name $fix) }}{{ end }}
+{{- end }}
+{{- if and $app.port (hasKey $app.env "APP_API_TOKEN") (not (hasKey $app.annotations "dapr.io/app-token-secret")) }}
+{{- $found = append $found "env.APP_API_TOKEN: the sidecar would send another token; remove it, or name a Secret with your own in the annotation dapr.io/app-token-secret" }}
+{{- end }}
+{{- range $name, $fix := dict "containers" "remove it" "initContainers" "remove it" "imagePullSecrets" "set imagePullSecrets at the top of the values" }}
+{{- if hasKey $app.pod $name }}{{ $found = append $found (printf "pod.%s: the chart sets this field; %s" $name $fix) }}{{ end }}
+{{- end }}
+{{- if gt (int $app.drainSeconds) (dig "terminationGracePeriodSeconds" 30 $app.pod | int) }}
+{{- $found = append $found "drainSeconds: the pod would be killed first; raise pod.terminationGracePeriodSeconds above it" }}
+{{- end }}
+{{- range $found }}{{ $problems = append $problems (printf "apps.%s.%s" $id .) }}{{ end }}
+{{- end }}
+
+{{- $redis := .Values.redis }}
+{{- if and (or $redis.tls $redis.passwordSecret) (not $redis.host) }}
+{{- $problems = append $problems "redis.tls and redis.passwordSecret are for your own server; set redis.host too" }}
+{{- end }}
+{{- range $redis.components }}
+{{- $hasActors := include "isTrue" (include "setting" (dict "component" . "name" "actorStateStore")) }}
+{{- if and $redis.host $hasActors (not (hasKey $redis.keyPrefixes .metadata.name)) }}
+{{- $fix := printf "if no other namespace uses that server, say so with redis.keyPrefixes.%s=appid" .metadata.name }}
+{{- $problems = append $problems (printf "redis.host: all namespaces on that server would share the actors of %s; %s" .metadata.name $fix) }}
+{{- end }}
+{{- end }}
+
+{{- with $problems }}{{ fail (join ". " .) }}{{ end }}
