@@ -1,0 +1,95 @@
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// keepPrefixes gives each store the tables or keys that it has had on the same server, whatever the chart would generate
+// today. The user's values and the component's own settings win.
+func (p *planner) keepPrefixes() {
+	p.Values.Postgres.TablePrefixes = withKept(p.Values.Postgres.TablePrefixes, p.Values.Postgres.Components, p.formerTablePrefix)
+	p.Values.Redis.KeyPrefixes = withKept(p.Values.Redis.KeyPrefixes, p.Values.Redis.Components, p.formerKeyPrefix)
+}
+
+func withKept(given projectchart.Texts, components []projectchart.Object, former func(*resource.Component) (string, bool)) projectchart.Texts {
+	all := projectchart.Texts{}
+	for _, object := range components {
+		var c resource.Component
+		if projectchart.Convert(object, &c) != nil { // DataOf reports it.
+			continue
+		}
+		if prefix, isNeeded := former(&c); isNeeded {
+			all[c.Name()] = prefix
+		}
+	}
+	maps.Copy(all, given)
+	return all
+}
+
+func (p *planner) isUnrecorded() bool { return p.Cluster != nil && p.Cluster.IsUnrecorded }
+
+// These match the parts of a table's name that the chart looks for, and that it adds on the user's own server.
+var (
+	schema        = regexp.MustCompile(`^(.*\.)?"?`)
+	namespaceHash = regexp.MustCompile(`\bn[0-9a-f]{8}_`)
+)
+
+// formerTablePrefix returns the entry of postgres.tablePrefixes that a store needs to keep its tables. A name that the
+// chart generates gets none, because an exported chart with it would give all namespaces the same tables.
+func (p *planner) formerTablePrefix(c *resource.Component) (prefix string, isNeeded bool) {
+	own := literal(c, "tablePrefix")
+	isOwnServer := p.Values.Postgres.Own() != ""
+	if p.isUnrecorded() { // That release added nothing to a name.
+		return own, isOwnServer
+	}
+	old, exists := p.Last.store(c.Name())
+	if !exists || !old.InPostgres || p.Last.OwnPostgres != p.Values.Postgres.Own() {
+		return "", false
+	}
+	if table := old.Place["tableName"]; table != "" { // The entry goes between the schema and the name.
+		own = cmp.Or(literal(c, "tableName"), "state")
+		inSchema := schema.FindString(own)
+		prefix, fits := strings.CutSuffix(strings.TrimPrefix(table, inSchema), strings.TrimPrefix(own, inSchema))
+		return prefix, fits && isOwnServer && prefix == ""
+	}
+	prefix = old.Place["tablePrefix"]
+	if prefix == own {
+		return prefix, isOwnServer
+	}
+	isGenerated := own == "dapr_"+strings.NewReplacer("-", "_", ".", "__").Replace(c.Name())+"_"
+	return prefix, isGenerated && namespaceHash.ReplaceAllString(prefix, "") != own
+}
+
+// formerKeyPrefix returns the entry of redis.keyPrefixes that a store on the user's own server needs to keep its keys.
+func (p *planner) formerKeyPrefix(c *resource.Component) (prefix string, isNeeded bool) {
+	host := p.Values.Redis.Own()
+	hasKeys := c.Spec.Type == "state.redis" || c.Spec.Type == "lock.redis"
+	if host == "" || !hasKeys || literal(c, "keyPrefix") != "" {
+		return "", false
+	}
+	old, exists := p.Last.store(c.Name())
+	prefix = cmp.Or(old.Place["keyPrefix"], "appid")
+	isGenerated := prefix == "namespace" && !old.Actors
+	return prefix, p.isUnrecorded() || exists && old.Place["redisHost"] == host && !isGenerated
+}
+
+// checkSharedTables refuses a new store whose generated name leads to the tables of another one. For example, ledger has
+// kept the tables of statestore, and a new store takes that name.
+func (p *planner) checkSharedTables() {
+	for _, s := range p.Data.Stores {
+		_, isChosen := p.Values.Postgres.TablePrefixes[s.Name]
+		for _, other := range p.Data.Stores {
+			_, isKept := p.Values.Postgres.TablePrefixes[other.Name]
+			_, isGiven := p.Overrides.Given.Postgres.TablePrefixes[other.Name]
+			if s.InPostgres && !isChosen && isKept && !isGiven && s.Place["tablePrefix"] != "" && maps.Equal(s.Place, other.Place) {
+				p.refuse("the new store %s would share the tables of %s: give it others with --set postgres.tablePrefixes.%[1]s=PREFIX", s.Name, other.Name)
+			}
+		}
+	}
+}
