@@ -4,24 +4,19 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/image"
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/chartflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/appimage"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/mapping"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/release"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -31,9 +26,11 @@ type options struct {
 	builder    appimage.Builder
 	files, set []string
 
-	uploadSecrets, storeLogins bool
-	skipCheck, dryRun          bool
-	exportDir, format          string
+	flags   plan.Flags
+	waivers release.Waivers
+
+	storeLogins, dryRun bool
+	exportDir, format   string
 }
 
 // NewCmdDeploy returns the command "dapr deploy".
@@ -47,11 +44,13 @@ one Helm release. The release and its namespace have the project's name. The SQL
 and the local broker become a PostgreSQL and a Redis with volumes. If the cluster has no
 control plane, the command offers to install it.
 
-Before an upgrade, it replays the unfinished workflows, and those of the last minute, in a
-pod with the new image. It refuses code that would break them. If a new pod crashes, it
-shows its last lines and rolls back, unless the old code would break the workflows that
-have started meanwhile. After an interruption, run it again. "dapr undeploy" removes the
-release.
+It refuses a change that would leave data behind. Before an upgrade, it replays the
+unfinished workflows, and those of the last minute, in an isolated pod with the new image,
+and refuses code that would break them. --yes waives none of these safeguards.
+
+If a new pod crashes, fails its health check, or lacks an activity or a component, the
+command rolls back, unless the old code would break the workflows that have started
+meanwhile. After an interruption, run it again. "dapr undeploy" removes the release.
 
 As with Helm, give --values and --set each time. With --export, the command only writes
 files, and needs neither a cluster nor a container engine.`,
@@ -79,13 +78,22 @@ files, and needs neither a cluster nor a container engine.`,
 	cmdutil.EnumVar(cmd, &opts.builder.Engine, "container-runtime", "", "", "Program that builds the images (default: the first that responds)", appimage.Engines()...)
 	flags.StringArrayVar(&opts.files, "values", nil, "YAML file with values for the project's chart (repeatable)")
 	flags.StringArrayVar(&opts.set, "set", nil, "Value for the project's chart, as name=value (repeatable)")
-	flags.BoolVar(&opts.uploadSecrets, "upload-secrets", false, "Copy the files of local secret stores and the variables of envFile into the cluster, or into a Compose export")
+	flags.BoolVar(&opts.flags.ResetValues, "reset-values", false, "Let the values that only the last deployment was given return to their defaults")
+	flags.BoolVar(&opts.flags.UploadSecrets, "upload-secrets", false, "Add the files of local secret stores and the variables of envFile to the cluster, or to a Compose export")
+	flags.BoolVar(&opts.flags.OverwriteSecrets, "overwrite-secrets", false, "With --upload-secrets: also replace the secrets that have another value there")
 	flags.BoolVar(&opts.storeLogins, "store-login", true, "Offer to store your login to a private registry in the cluster, for the nodes")
-	flags.BoolVar(&opts.skipCheck, "skip-check", false, "Do not replay the unfinished workflows before an upgrade")
+	flags.BoolVar(&opts.flags.LeaveData, "leave-data", false, "Go on although state, workflows, jobs or waiting events would be out of reach")
+	flags.BoolVar(&opts.flags.NoStart, "no-start", false, "Leave the apps stopped, as for an import of their state")
+	flags.BoolVar(&opts.waivers.SkipCheck, "skip-check", false, "Do not replay the unfinished workflows before an upgrade")
+	flags.BoolVar(&opts.waivers.AllowUnchecked, "allow-unchecked", false, "Go on if a check cannot run")
+	flags.BoolVar(&opts.waivers.AllowMissing, "allow-missing", false, "Accept new pods that lack a workflow, an activity, a worker or a component")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Build the images, and only show what would change")
 	flags.StringVar(&opts.exportDir, "export", "", "Write the project to this directory, instead of deploying it")
 	cmdutil.EnumVar(cmd, &opts.format, "format", "", "helm", "With --export: what to write", "helm", "compose")
-	for _, name := range []string{"values", "set", "upload-secrets", "skip-check", "dry-run", "export", "format"} {
+	for _, name := range []string{
+		"values", "set", "reset-values", "upload-secrets", "overwrite-secrets", "leave-data", "no-start",
+		"skip-check", "allow-unchecked", "allow-missing", "dry-run", "export", "format",
+	} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	return cmd
@@ -100,8 +108,12 @@ func (opts *options) check(cmd *cobra.Command) (err error) {
 		return cmdutil.FlagErrorf("--format needs --export")
 	case given("export") && opts.dryRun:
 		return cmdutil.FlagErrorf("--export changes no cluster: leave out --dry-run")
-	case given("export") && opts.format == "helm" && opts.uploadSecrets:
+	case given("export") && opts.format == "helm" && opts.flags.UploadSecrets:
 		return cmdutil.FlagErrorf("an exported chart has no secrets: leave out --upload-secrets")
+	case given("export") && opts.flags.NoStart:
+		return cmdutil.FlagErrorf("--export starts nothing: leave out --no-start")
+	case opts.flags.OverwriteSecrets && !opts.flags.UploadSecrets:
+		return cmdutil.FlagErrorf("--overwrite-secrets needs --upload-secrets")
 	}
 	if opts.builder.Registry != "" {
 		opts.builder.Registry, err = cmdutil.Registry(opts.builder.Registry)
@@ -110,43 +122,50 @@ func (opts *options) check(cmd *cobra.Command) (err error) {
 }
 
 func (opts *options) run(ctx context.Context) error {
-	project, err := opts.readProject(ctx)
+	in, err := opts.readInputs(ctx)
 	if err != nil {
 		return err
 	}
-	values, overrides, err := opts.values(project)
-	if err != nil {
-		return err
-	}
+	facts := opts.factsOf(in)
 	if opts.exportDir != "" {
-		return opts.export(ctx, project, values)
+		return opts.export(ctx, facts)
 	}
-	r, err := opts.open(ctx, project.Name, "Deploying")
+	if _, err := plan.Of(ctx, facts); err != nil { // These obstacles need no cluster.
+		return err
+	}
+	if err := opts.writeEdits(facts.Project); err != nil {
+		return err
+	}
+	r, err := opts.open(ctx, facts.Project.Name, "Deploying")
 	if err != nil {
 		return err
+	}
+	if mtls, err := r.Cluster.MTLS(ctx); err == nil && !mtls.Enabled { // It is on unless the user can see that it is off.
+		in.WithoutMTLS = true
+		facts = opts.factsOf(in)
 	}
 	opts.builder.Env = opts.Env
 	d := &release.Deployment{
-		Release: r, Project: project, Values: values, Overrides: overrides, Builder: &opts.builder, Out: opts.IOStreams.Out,
-		Checker:       podcheck.Checker{Factory: opts.Factory, Cluster: r.Cluster, Namespace: r.Namespace, Timeout: r.Timeout},
-		UploadSecrets: opts.uploadSecrets, StoreLogins: opts.storeLogins, SkipCheck: opts.skipCheck,
-		PushRuntime: func(ctx context.Context, registry string) error {
-			return image.Push(ctx, opts.Factory, registry, opts.builder.Insecure)
-		},
+		Release: r, Project: facts.Project, RunFile: in.file.Path, Facts: facts, Waivers: opts.waivers, Out: opts.IOStreams.Out,
+		Builder: &opts.builder, Runtime: image.Runtime{Factory: opts.Factory}, StoreLogins: opts.storeLogins,
+		Checker: podcheck.Checker{Factory: opts.Factory, Cluster: r.Cluster, Namespace: r.Namespace, Timeout: r.Timeout},
 	}
 	if opts.dryRun {
 		return opts.showChanges(ctx, d)
 	}
 	changed, err := d.Run(ctx)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case opts.flags.NoStart:
+		opts.Status.Success("Installed %s with its apps stopped. To start them, deploy without --no-start", r.Name)
+		return nil
+	case changed:
+		opts.Status.Success("Deployed %s", r.Name)
+	default:
+		opts.Status.Success("%s is up to date, and its pods are ready", r.Name)
 	}
-	if changed {
-		opts.Status.Success("Deployed %s", project.Name)
-	} else {
-		opts.Status.Success("%s is up to date, and its pods are ready", project.Name)
-	}
-	opts.printCommands(project, r)
+	opts.printCommands(facts.Project, r)
 	return nil
 }
 
@@ -161,69 +180,6 @@ func (opts *options) showChanges(ctx context.Context, d *release.Deployment) err
 		opts.Status.Info("The release would not change")
 	}
 	return nil
-}
-
-func (opts *options) readProject(ctx context.Context) (*mapping.Project, error) {
-	file, err := opts.readRunFile()
-	if file != nil {
-		for _, w := range file.Warnings {
-			opts.Status.Warning("%s", w)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	var machine mapping.Machine
-	machine.Home, _ = opts.Env.Home()
-	if slices.ContainsFunc(file.Apps, func(app runfile.App) bool { return len(app.ResourcesPaths) == 0 }) {
-		if machine.DefaultResources, err = opts.defaultResources(ctx); err != nil {
-			return nil, err
-		}
-	}
-	project, err := mapping.Of(file, machine)
-	if err != nil {
-		return nil, err
-	}
-	for _, warning := range project.Warnings {
-		opts.Status.Warning("%s", warning)
-	}
-	return project, nil
-}
-
-// defaultResources returns the directory that "dapr run" gives to an app without resourcesPaths, or "".
-func (opts *options) defaultResources(ctx context.Context) (string, error) {
-	l, err := opts.Layout()
-	if err != nil {
-		return "", err
-	}
-	if _, err := opts.Daprd(ctx, l, opts.Status.Info); err != nil || !layout.Exists(l.Components()) { // it may install the defaults
-		return "", err
-	}
-	return l.Components(), nil
-}
-
-// values returns those of the project, overridden by --values and then by --set. overrides has only the latter two.
-func (opts *options) values(project *mapping.Project) (values, overrides helm.Values, err error) {
-	if values, err = project.Values.Tree(); err != nil {
-		return nil, nil, err
-	}
-	if overrides, err = chartflags.ReadFiles(opts.files); err != nil {
-		return nil, nil, err
-	}
-	chartflags.Merge(values, overrides)
-	for _, tree := range []helm.Values{values, overrides} { // A --set can change one item of a list in values.
-		if err := chartflags.Apply(tree, "", opts.set); err != nil {
-			return nil, nil, err
-		}
-	}
-	known := slices.Sorted(maps.Keys(project.Values.Apps))
-	apps, _ := values["apps"].(map[string]any) // the chart's schema reports another type
-	for id := range apps {
-		if !slices.Contains(known, id) {
-			return nil, nil, cmdutil.FlagErrorf("the values name the app %q, but the run file has only %s%s", id, strings.Join(known, ", "), nearest.Hint(id, known))
-		}
-	}
-	return values, overrides, nil
 }
 
 // printCommands suggests how to call the apps that listen, and how to see them.

@@ -44,6 +44,7 @@ var sidecarPorts = map[string]uint16{"DAPR_HTTP_PORT": portforward.SidecarPort, 
 type launcher struct {
 	Checker
 	whole *corev1.Pod
+	code  Code
 	// fail ends the check, for a reason that says nothing about the code.
 	fail func(error)
 }
@@ -51,11 +52,17 @@ type launcher struct {
 func (l *launcher) launchWithin(ctx context.Context) workflowcheck.Launch {
 	return func(env []string, output io.Writer) (workflowcheck.Command, error) {
 		servers, variables := splitEnv(env)
+		pod := podOf(l.whole, variables)
+		if !l.code.Unsealed {
+			if err := isolate(pod, l.code.ReadSecret); err != nil {
+				return workflowcheck.Command{}, err
+			}
+		}
 		// A Job whose response is lost to an interruption would stay until maxLifetime.
 		creating, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		jobs := l.Cluster.Clientset.BatchV1().Jobs(l.Namespace)
-		job, err := jobs.Create(creating, trial.JobOf(podOf(l.whole, variables), maxLifetime), metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
+		job, err := jobs.Create(creating, trial.JobOf(pod, maxLifetime), metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
 		if err != nil {
 			return workflowcheck.Command{}, fmt.Errorf("create a Job: %w", err)
 		}
@@ -94,6 +101,8 @@ func podOf(whole *corev1.Pod, variables []corev1.EnvVar) *corev1.Pod {
 	whole = whole.DeepCopy()
 	app := Container(whole, projectchart.AppContainer)
 	sidecar := Container(whole, inject.ContainerName)
+	// No sidecar calls the app, and the Secret may get that key only after the check.
+	variables = append(slices.Clone(variables), corev1.EnvVar{Name: projectchart.AppToken.Variable, Value: placeholder})
 	app.Env = slices.DeleteFunc(app.Env, func(own corev1.EnvVar) bool {
 		return slices.ContainsFunc(variables, func(v corev1.EnvVar) bool { return v.Name == own.Name })
 	})

@@ -44,6 +44,12 @@ type Checker struct {
 	Timeout time.Duration
 }
 
+func (c Checker) finder() (sidecars.Finder, error) {
+	finder, err := sidecars.NewFinder(c.Factory, c.Cluster)
+	finder.PodTokens = new(sidecars.PodTokens)
+	return finder, err
+}
+
 // App is a running app. Close it after use.
 type App struct {
 	// Source has the instances to check.
@@ -65,7 +71,7 @@ const maxCompleted = 100
 
 // Open lists the unfinished instances of an app. If recent is positive, it adds completed ones that are at most that old.
 func (c Checker) Open(ctx context.Context, appID string, recent time.Duration) (_ *App, err error) {
-	finder, err := sidecars.NewFinder(c.Factory, c.Cluster)
+	finder, err := c.finder()
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +125,10 @@ type Code struct {
 	// Objects are those of its release, and SecretFiles is the data of its projectchart.FilesSecret.
 	Objects     []*unstructured.Unstructured
 	SecretFiles map[string][]byte
+	// ReadSecret returns the data that a Secret of the namespace will have. The Secret need not exist.
+	ReadSecret func(name string) (map[string][]byte, error)
+	// Unsealed gives the code its real secrets and the network.
+	Unsealed bool
 }
 
 // Replay replays the instances of an app against a version of its code.
@@ -128,6 +138,12 @@ func (c Checker) Replay(ctx context.Context, app *App, code Code) (workflowcheck
 		return workflowcheck.Report{}, err
 	}
 	defer os.RemoveAll(dir)
+	if !code.Unsealed {
+		code.SecretFiles = withPlaceholders(code.SecretFiles)
+		if err := c.closeNetwork(ctx); err != nil {
+			return workflowcheck.Report{}, err
+		}
+	}
 	secretStores, err := writeComponents(dir, app.AppID, code)
 	if err != nil {
 		return workflowcheck.Report{}, fmt.Errorf("write the components of the check: %w", err)
@@ -138,7 +154,7 @@ func (c Checker) Replay(ctx context.Context, app *App, code Code) (workflowcheck
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	pods := &launcher{Checker: c, whole: whole, fail: fail}
+	pods := &launcher{Checker: c, whole: whole, code: code, fail: fail}
 	quiet := func(string, ...any) {} // They describe the sealed sidecar, which the user has not asked for.
 	sealed := workflowcheck.Sealed{
 		Factory: c.Factory, Resources: []string{dir}, TurnTimeout: workflowcheck.DefaultTurnTimeout, Launch: pods.launchWithin(ctx),
@@ -175,7 +191,7 @@ func (c Checker) withSidecar(ctx context.Context, pod *corev1.Pod, app *App) (*c
 }
 
 // writeComponents writes the app's components into a directory, so that the sealed sidecar has stores with their names.
-// An app may read secrets at its start, so it gets those that its pod would get. It returns the names of their stores.
+// An app may read secrets at its start, so it gets the SecretFiles. It returns the names of their stores.
 func writeComponents(dir, appID string, code Code) (secretStores []string, err error) {
 	var text []byte
 	for _, object := range code.Objects {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/workflowcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -33,8 +34,8 @@ type verdict struct {
 	broken, unchecked []string
 }
 
-// checkUpgrade returns an error unless the next revision fits the unfinished workflows, or the user accepts the risk.
-func (d *Deployment) checkUpgrade(ctx context.Context, l *lock, next *helm.Release) error {
+// checkUpgrade returns an error unless the next revision fits the unfinished workflows, or a flag accepts the risk.
+func (d *Deployment) checkUpgrade(ctx context.Context, l *lock) error {
 	if d.SkipCheck {
 		return nil
 	}
@@ -42,10 +43,14 @@ func (d *Deployment) checkUpgrade(ctx context.Context, l *lock, next *helm.Relea
 	if err != nil {
 		return err
 	}
-	if len(running) == 0 && l.wasDeployed {
-		return d.confirm("The project has run here before. Its unfinished workflows cannot be checked while no app runs, and those that the code does not fit will stall. Continue?")
+	v, err := d.check(ctx, running, d.plan.Objects, rolloutTime)
+	for _, appID := range slices.Sorted(maps.Keys(d.plan.Values.Apps)) {
+		_, exists := d.Facts.Cluster.Replicas[appID]
+		mayHaveInstances := d.Facts.Last.HasWorkflows(appID) || d.Facts.Cluster.IsUnrecorded
+		if !exists && l.wasDeployed && mayHaveInstances {
+			v.unchecked = append(v.unchecked, appID)
+		}
 	}
-	v, err := d.check(ctx, running, next, rolloutTime)
 	switch {
 	case err != nil:
 		return err
@@ -53,8 +58,9 @@ func (d *Deployment) checkUpgrade(ctx context.Context, l *lock, next *helm.Relea
 		return fmt.Errorf("%w, because the new code would break workflows of %s that are unfinished or start during the rollout: "+
 			"fix the code, wait until they have ended and none has started for a minute, or deploy it anyway with --skip-check",
 			errDeclined, strings.Join(v.broken, ", "))
-	case len(v.unchecked) > 0:
-		return d.confirm("The unfinished workflows of %s could not be checked. Deploy anyway?", strings.Join(v.unchecked, ", "))
+	case len(v.unchecked) > 0 && !d.AllowUnchecked:
+		return fmt.Errorf("%w, because the unfinished workflows of %s could not be checked, which needs a running pod of the app: "+
+			"remove the cause, or add --allow-unchecked, with which those that the code does not fit will stall", errDeclined, strings.Join(v.unchecked, ", "))
 	}
 	return nil
 }
@@ -67,21 +73,18 @@ func (r *Release) runningApps(ctx context.Context) ([]appsv1.Deployment, error) 
 	return list.Items, nil
 }
 
-// check replays the workflows of each running app whose code a revision would change: the unfinished ones, and those
+// check replays the workflows of each running app whose code the objects of a revision would change: the unfinished ones, and those
 // that are at most recent old.
-func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, revision *helm.Release, recent time.Duration) (v verdict, err error) {
-	objects, err := d.objectsOf(revision)
-	if err != nil {
-		return v, err
-	}
-	deployments := deploymentsIn(objects)
+func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, objects []*unstructured.Unstructured, recent time.Duration) (v verdict, err error) {
+	deployments := plan.Deployments(objects)
 	for i := range running {
 		appID := running[i].Name
 		var next *unstructured.Unstructured // nil for an app that the revision removes
 		if j := slices.IndexFunc(deployments, func(o *unstructured.Unstructured) bool { return o.GetName() == appID }); j >= 0 {
 			next = deployments[j]
 		}
-		if next != nil && hasSameCode(&running[i], next) {
+		isStoppedWithoutWorkflows := *running[i].Spec.Replicas == 0 && !d.Facts.Last.HasWorkflows(appID)
+		if isStoppedWithoutWorkflows || next != nil && hasSameCode(&running[i], next) {
 			continue
 		}
 		report, err := d.checkApp(ctx, appID, next, objects, recent)
@@ -114,7 +117,7 @@ func hasSameCode(running *appsv1.Deployment, next *unstructured.Unstructured) bo
 		if c == nil {
 			return nil
 		}
-		return []any{c.Image, c.Command, c.WorkingDir, c.Env, c.EnvFrom, d.Spec.Template.Annotations[projectchart.EnvAnnotation]}
+		return []any{c.Image, c.Command, c.Args, c.WorkingDir, c.Env, c.EnvFrom, d.Spec.Template.Annotations[projectchart.EnvAnnotation]}
 	}
 	return reflect.DeepEqual(code(running), code(&typed))
 }
@@ -135,11 +138,19 @@ func (d *Deployment) checkApp(ctx context.Context, appID string, next *unstructu
 	case next == nil:
 		return workflowcheck.Removed(app.Source), nil
 	}
-	code := podcheck.Code{Objects: objects}
-	if code.Pod, err = d.admit(ctx, next); err != nil {
-		return report, err
+	code := podcheck.Code{Objects: objects, SecretFiles: d.secretsAfterUpload(projectchart.FilesSecret(d.Name))}
+	code.Unsealed = *d.plan.Values.App(appID).UnsealedCheck // The chart has a default.
+	code.ReadSecret = func(name string) (map[string][]byte, error) {
+		if data := d.secretsAfterUpload(name); data != nil {
+			return data, nil
+		}
+		secret, err := d.secret(ctx, d.Namespace, name)
+		if secret == nil {
+			return nil, err
+		}
+		return secret.Data, nil
 	}
-	if code.SecretFiles, err = d.secretData(ctx, projectchart.FilesSecret(d.Name)); err != nil {
+	if code.Pod, err = d.admit(ctx, next); err != nil {
 		return report, err
 	}
 	done := d.UI.Spin(fmt.Sprintf("Replaying %s of %s in the image that would run them", quantity.Count(len(app.Instances), "workflow"), appID))
@@ -149,5 +160,17 @@ func (d *Deployment) checkApp(ctx context.Context, appID string, next *unstructu
 	} else {
 		done(err)
 	}
+	if !code.Unsealed && err != nil {
+		d.UI.Info("In the check, %s has no network, and placeholders for its secrets. If its start needs the real ones, and changes nothing with them, "+
+			"set apps.%[1]s.unsealedCheck=true", appID)
+	}
 	return report, err
+}
+
+// secretsAfterUpload returns the data that one of the project's Secrets will have, or nil.
+func (d *Deployment) secretsAfterUpload(name string) map[string][]byte {
+	if data, isUploaded := d.plan.Uploads[name]; isUploaded {
+		return data
+	}
+	return d.Facts.Cluster.Secrets[name].Data
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,10 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
@@ -29,78 +26,27 @@ import (
 // injectorTimeout is how long a new injector may take to become reachable.
 const injectorTimeout = time.Minute
 
-// isControlPlaneMissing reports false for a user who may not look. The test of the injector then decides.
-func (d *Deployment) isControlPlaneMissing(ctx context.Context) (bool, error) {
-	if err := installation.RefuseForeign(ctx, d.Cluster.Clientset, installation.DefaultNamespace, true); err != nil {
-		return false, err
-	}
-	found, err := installation.Running(ctx, d.Cluster.Clientset, d.Namespace)
-	if apierrors.IsForbidden(err) {
-		return false, nil
-	}
-	return len(found) == 0, err
-}
-
-// installControlPlane takes the runtime's image from the project's registry, if it has one.
+// installControlPlane takes the runtime's image from where the project's are, and gives the scheduler the project's StorageClass.
 func (d *Deployment) installControlPlane(ctx context.Context) error {
-	values := helm.Values{}
-	var logins auths
-	if registry := d.Builder.Registry; registry != "" {
-		if err := d.PushRuntime(ctx, registry); err != nil {
-			return err
-		}
-		values.Put(registry, "global", "registry")
-		ref, err := image.Reference(registry, d.Builder.Insecure)
-		if err != nil {
-			return err
-		}
-		if logins, err = d.loginsFor(ctx, nil, ref.String()); err != nil {
-			return err
-		}
+	values, logins, err := d.deliverRuntime(ctx)
+	if err != nil {
+		return err
 	}
-	if len(logins) > 0 {
-		values.Put(pullSecret, "global", "imagePullSecrets")
+	if class := d.plan.SchedulerClass; class != "" {
+		values.Put(class, "dapr_scheduler", "cluster", "storageClassName")
 	}
 	options := installer.InstallOptions{Values: values, Wait: true, Timeout: d.Timeout}
 	options.PrepareIn = func(ctx context.Context, namespace string) error { return d.storeLogins(ctx, namespace, logins) }
-	_, err := installer.New(d.Cluster).InstallAnywhere(ctx, options, d.UI)
+	_, err = installer.New(d.Cluster).InstallAnywhere(ctx, options, d.UI)
 	return err
 }
 
-// commonArchitecture returns that of most nodes, or "" if the user may not list them.
-func (d *Deployment) commonArchitecture(ctx context.Context) (common string) {
-	nodes, err := d.Cluster.Clientset.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: corev1.LabelOSStable + "=linux", ResourceVersion: "0"})
-	if err != nil {
-		d.UI.Warning("The nodes cannot be listed, so the images get the architecture of your container engine. To choose another: --set architecture=amd64")
-		return ""
-	}
-	counts := make(map[string]int)
-	for i := range nodes.Items {
-		counts[nodes.Items[i].Labels[corev1.LabelArchStable]]++
-	}
-	for _, architecture := range slices.Sorted(maps.Keys(counts)) {
-		if counts[architecture] > counts[common] {
-			common = architecture
-		}
-	}
-	return common
-}
-
-// prepareNodes checks that the cluster admits the apps' pods with their sidecars, and lets it pull their images.
-func (d *Deployment) prepareNodes(ctx context.Context) error {
-	rendered, err := d.render(ctx, d.Values)
-	if err != nil {
-		return err
-	}
-	objects, err := d.objectsOf(rendered)
-	if err != nil {
-		return err
-	}
-	var images []string
-	for _, deployment := range deploymentsIn(objects) {
+// admitAll checks that the cluster admits the apps' pods with their sidecars, and returns the images of both.
+func (d *Deployment) admitAll(ctx context.Context) (images []string, err error) {
+	for _, deployment := range plan.Deployments(d.plan.Objects) {
 		pod, err := d.admit(ctx, deployment)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
 			if c.Name == projectchart.AppContainer || c.Name == inject.ContainerName {
@@ -108,7 +54,7 @@ func (d *Deployment) prepareNodes(ctx context.Context) error {
 			}
 		}
 	}
-	return d.providePullSecret(ctx, images)
+	return images, nil
 }
 
 // admit returns the pod of a Deployment as the cluster would create it, and fails if the injector does not respond. The

@@ -1,12 +1,10 @@
 package release
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,41 +13,49 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/appimage"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/mapping"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
-// Deployment brings a release to the state of a project.
+// Deployment brings a release to the state of a project. It gathers facts and acts on the plan, and decides no value.
 type Deployment struct {
 	*Release
+	// Project is that of the Facts, and RunFile the absolute path of its run file.
 	Project *mapping.Project
-	// Values are those of the project with the user's Overrides.
-	Values, Overrides helm.Values
-	Builder           *appimage.Builder
-	Checker           podcheck.Checker
-	// PushRuntime pushes the image of the control plane and the sidecars.
-	PushRuntime func(ctx context.Context, registry string) error
+	RunFile string
+	// Facts has those that need no cluster. The deployment adds the others.
+	Facts   plan.Facts
+	Builder *appimage.Builder
+	Checker podcheck.Checker
+	Runtime Runtime
 	// Out gets the findings of a check, and the changes of a dry run.
 	Out io.Writer
+	Waivers
+	// StoreLogins allows storing the user's logins to private registries in the cluster, after a question.
+	StoreLogins bool
 
-	// UploadSecrets stores the project's local secrets in the cluster. StoreLogins allows the same for the user's logins to
-	// private registries, after a question.
-	UploadSecrets, StoreLogins bool
-	// SkipCheck deploys without a replay of the unfinished workflows.
-	SkipCheck bool
-
-	chart *helm.Chart
-	// given is the typed form of the Values that the deployment has begun with.
-	given projectchart.Values
-	// builds has the sorted names of the images that the user has not set.
-	builds      []string
-	kubeVersion string
+	// plan follows from the facts that are known so far.
+	plan *plan.Plan
 	// lacksControlPlane says that the cluster has none yet.
 	lacksControlPlane bool
 	// loginAnswers has the user's decision for each registry.
 	loginAnswers map[string]bool
 	// replacedSecrets has the data that each uploaded Secret had before, by its name.
 	replacedSecrets map[string]map[string][]byte
+	// formerFaults has those of the last ready revision, which a rollback would not cure.
+	formerFaults []podcheck.Fault
+}
+
+// Waivers turn off the safeguards that need running pods. plan.Flags has the others.
+type Waivers struct {
+	// SkipCheck deploys without a replay of the unfinished workflows.
+	SkipCheck bool
+	// AllowUnchecked accepts that a check could not run.
+	AllowUnchecked bool
+	// AllowMissing accepts new pods that lack a workflow, an activity, a worker or a component.
+	AllowMissing bool
 }
 
 // Run deploys the project, and reports whether the release has changed.
@@ -72,80 +78,49 @@ func (d *Deployment) Run(ctx context.Context) (changed bool, err error) {
 	return changed, err
 }
 
-// preflight checks the values, the permissions and the registry, and returns the newest revision or nil. It changes nothing.
+// preflight finds all obstacles that need no image, and returns the newest revision or nil. It changes nothing.
 func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err error) {
-	if d.chart, err = projectchart.Load(); err != nil {
+	if err := d.replan(ctx); err != nil { // The objects decide which permissions are needed to read the other facts.
 		return nil, err
 	}
-	server, err := d.Cluster.ServerVersion(ctx)
-	if err != nil {
-		return nil, err
-	}
-	d.kubeVersion = server.GitVersion
-	rendered, err := d.render(ctx, projectchart.WithAnyImages(d.Values))
-	if err != nil {
-		return nil, err
-	}
-	if d.given, err = projectchart.Read(d.Values); err != nil {
-		return nil, err
-	}
-	d.noteOverrides()
-	d.builds = d.imagesToBuild()
-	objects, err := d.objectsOf(rendered)
-	if err != nil {
-		return nil, err
-	}
-	err = d.requirePermissions(ctx, objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "get,list,create pods",
+	err = d.requirePermissions(ctx, d.plan.Objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "get,list,create pods",
 		"get pods/log", "create pods/portforward", "create,delete jobs.batch")
 	if err != nil {
+		return nil, err
+	}
+	if err := d.readCluster(ctx); err != nil {
 		return nil, err
 	}
 	if current, err = d.open(ctx); err != nil {
 		return nil, err
 	}
-	if d.lacksControlPlane, err = d.isControlPlaneMissing(ctx); err != nil {
+	unlocked := &lock{Release: d.Release}
+	if _, err := unlocked.read(ctx); err != nil {
 		return nil, err
 	}
-	if err := d.checkSecrets(ctx); err != nil {
+	if err := d.readRelease(ctx, unlocked, current); err != nil {
 		return nil, err
 	}
-	return current, d.checkBuilder(ctx, current)
+	d.Facts.Images, err = d.checkImages(ctx, d.plan.Values, d.Facts.Cluster.LastValues)
+	if err = errors.Join(d.replan(ctx), err); err != nil {
+		return nil, printable.KeepLines(err)
+	}
+	return current, nil
 }
 
-func (d *Deployment) render(ctx context.Context, values helm.Values) (*helm.Release, error) {
-	return d.chart.Template(ctx, helm.Target{Release: d.Name, Namespace: d.Namespace, KubeVersion: d.kubeVersion}, values)
+// replan follows each step that has added facts.
+func (d *Deployment) replan(ctx context.Context) error {
+	next, err := plan.Of(ctx, d.Facts)
+	if err == nil {
+		d.plan = next
+	}
+	return err
 }
 
-// imagesToBuild leaves out the images that the user's values name or replace.
-func (d *Deployment) imagesToBuild() []string {
-	needed := make(map[string]bool)
-	for _, app := range d.given.Apps {
-		if app.Image == "" && d.given.Images[app.Build] == "" && d.Project.Builds[app.Build] != "" {
-			needed[app.Build] = true
-		}
+func (d *Deployment) showWarnings() {
+	for _, warning := range d.plan.Warnings {
+		d.UI.Warning("%s", warning)
 	}
-	return slices.Sorted(maps.Keys(needed))
-}
-
-func (d *Deployment) checkBuilder(ctx context.Context, current *helm.Release) error {
-	if current != nil {
-		d.Builder.Registry = cmp.Or(d.Builder.Registry, current.Values.Text("registry"))
-	}
-	if d.Builder.Registry != "" {
-		d.Values.Put(d.Builder.Registry, "registry")
-	}
-	if len(d.builds) == 0 {
-		return nil
-	}
-	if d.Builder.Registry == "" {
-		return errors.New("the apps' images need a registry that this machine and the nodes can reach: give it as in --image-registry registry.example.com/team")
-	}
-	d.Builder.Architecture = d.Values.Text("architecture")
-	if d.Builder.Architecture == "" {
-		d.Builder.Architecture = d.commonArchitecture(ctx)
-		d.Values.Put(d.Builder.Architecture, "architecture")
-	}
-	return d.Builder.Check(ctx, d.builds)
 }
 
 func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err error) {
@@ -153,156 +128,126 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 	if err != nil {
 		return false, err
 	}
-	if err := d.confirmOtherServers(current); err != nil {
+	if err := d.prepare(ctx, l, current); err != nil {
 		return false, err
 	}
-	if err := d.buildImages(ctx); err != nil {
+	if changed, err = d.differs(ctx, current); err != nil {
 		return false, err
 	}
-	if d.lacksControlPlane {
-		if err := d.installControlPlane(ctx); err != nil {
-			return false, err
-		}
-	}
-	changed, err = d.prepare(ctx, l, current)
-	if err != nil {
+	if err := d.noteIfReady(ctx, l, current, changed); err != nil {
 		return false, err
 	}
 	if !changed {
 		return false, d.finish(ctx, l, current.Revision, nil)
 	}
+	if err := d.checkUpgrade(ctx, l); err != nil {
+		return false, err
+	}
+	// Nothing above has changed what the project's pods can see.
+	if err := d.makeWay(ctx, l); err != nil {
+		return false, errors.Join(err, d.undoUpload(ctx))
+	}
 	return true, d.apply(ctx, l, current)
 }
 
-// prepare stores the secrets, and checks the next revision. It reports whether the cluster needs that revision.
-func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release) (changed bool, err error) {
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, d.undoUpload(ctx))
-		}
-	}()
-	if err := d.writeSecrets(ctx); err != nil {
-		return false, err
-	}
-	if err := d.prepareNodes(ctx); err != nil {
-		return false, err
-	}
-	next, err := d.plan(ctx, current)
-	if err != nil {
-		return false, err
-	}
-	if err := d.noteIfReady(ctx, l, current); err != nil {
-		return false, err
-	}
-	changed, err = d.differs(ctx, current, next)
-	if err != nil || !changed {
-		return false, err
-	}
-	if err := d.confirmDroppedOverrides(current); err != nil {
-		return false, err
-	}
-	return true, d.checkUpgrade(ctx, l, next)
-}
-
-// confirmOtherServers asks before the apps lose sight of their data, as when the user has forgotten --values.
-func (d *Deployment) confirmOtherServers(current *helm.Release) error {
-	if current == nil {
-		return nil
-	}
-	before, err := projectchart.Read(current.Values)
+// prepare completes the facts, and brings the images to where the nodes can pull them.
+func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release) error {
+	wanted := d.plan.Values
+	built, err := d.buildImages(ctx, wanted, &d.Facts.Images)
 	if err != nil {
 		return err
 	}
-	for name, server := range map[string][2]projectchart.Server{"PostgreSQL": {before.Postgres, d.given.Postgres}, "Redis": {before.Redis, d.given.Redis}} {
-		old, next := server[0], server[1]
-		if len(old.Components) == 0 || len(next.Components) == 0 || old.Own() == next.Own() {
-			continue
-		}
-		const bundled = "the bundled server"
-		err := d.confirm("The apps' %s changes from %s to %s, and their data does not move. Continue?", name, cmp.Or(old.Own(), bundled), cmp.Or(next.Own(), bundled))
-		if err != nil {
+	if err := d.readRelease(ctx, l, current); err != nil { // Another command may have deployed before this one got the lock.
+		return err
+	}
+	if err := d.deliverImages(ctx, built, &d.Facts.Images); err != nil {
+		return err
+	}
+	if err := d.replan(ctx); err != nil {
+		return err
+	}
+	d.showWarnings()
+	if d.lacksControlPlane {
+		if err := d.installControlPlane(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	images, err := d.admitAll(ctx)
+	if err != nil {
+		return err
+	}
+	if d.Facts.PullSecrets, err = d.providePullSecret(ctx, wanted.ImagePullSecrets, images); err != nil {
+		return err
+	}
+	return d.replan(ctx)
 }
 
-func (d *Deployment) buildImages(ctx context.Context) error {
-	for _, name := range d.builds {
-		ref, err := d.build(ctx, name)
-		if err != nil {
-			return err
-		}
-		err = d.step("Pushing "+ref.String(), func() error {
-			pinned, err := d.Builder.Push(ctx, ref)
-			d.Values.Put(pinned, "images", name)
-			return err
-		})
-		if err != nil {
+// makeWay makes the changes beside the release that the next revision needs.
+func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
+	if l.data == nil && !d.Facts.Cluster.IsUnrecorded { // A project that has run, and has no record, is one of an earlier release.
+		if err := l.noteData(ctx, d.Facts.Last); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// plan returns the next revision without creating it.
-func (d *Deployment) plan(ctx context.Context, current *helm.Release) (*helm.Release, error) {
-	if current == nil {
-		return d.render(ctx, d.Values)
+	for _, server := range d.plan.Recreate {
+		if err := d.deleteAll(ctx, "apps/v1", "StatefulSet", []string{plan.ServerName(d.Name, server)}); err != nil {
+			return err
+		}
+		if err := d.deleteAll(ctx, "v1", "PersistentVolumeClaim", []string{plan.ClaimName(d.Name, server)}); err != nil {
+			return err
+		}
 	}
-	return d.helm.PlanUpgrade(ctx, d.request())
-}
-
-func (d *Deployment) request() helm.Request {
-	return helm.Request{Name: d.Name, Chart: d.chart, Values: d.Values, Timeout: d.Timeout}
+	if err := d.addPasswords(ctx); err != nil {
+		return err
+	}
+	if len(d.plan.Uploads) == 0 {
+		return nil
+	}
+	if err := d.step("Uploading the local secrets", func() error { return d.upload(ctx) }); err != nil {
+		return err
+	}
+	if err := d.readSecrets(ctx); err != nil {
+		return err
+	}
+	return d.replan(ctx)
 }
 
 // differs reports whether the cluster needs the next revision. An upgrade also restores the objects that were deleted,
 // and the apps that were scaled to zero, as for an import.
-func (d *Deployment) differs(ctx context.Context, current, next *helm.Release) (bool, error) {
-	if current == nil || current.Status != helm.Deployed || current.Manifest != next.Manifest {
+func (d *Deployment) differs(ctx context.Context, current *helm.Release) (bool, error) {
+	writesSecrets := len(d.plan.NewPasswords) > 0 || len(d.plan.Uploads) > 0
+	if current == nil || current.Status != helm.Deployed || current.Manifest != d.plan.Manifest || writesSecrets {
 		return true, nil
 	}
-	objects, err := d.objectsOf(current)
+	missing, err := d.Cluster.Missing(ctx, d.Facts.Cluster.Installed)
 	if err != nil {
 		return false, err
 	}
-	missing, err := d.Cluster.Missing(ctx, objects)
-	if err != nil || len(missing) > 0 {
-		return len(missing) > 0, err
-	}
-	return d.hasStoppedApp(ctx, objects)
+	return len(missing) > 0 || slices.ContainsFunc(plan.Deployments(d.plan.Objects), d.isStopped), nil
 }
 
-// hasStoppedApp reports whether an app has no replica, although its Deployment among the objects asks for some.
-func (d *Deployment) hasStoppedApp(ctx context.Context, objects []*unstructured.Unstructured) (bool, error) {
-	running, err := d.runningApps(ctx)
-	if err != nil {
-		return false, err
+// isStopped reports whether an app has no replica, although its Deployment asks for some.
+func (d *Deployment) isStopped(deployment *unstructured.Unstructured) bool {
+	var wanted appsv1.Deployment
+	if projectchart.Convert(deployment.Object, &wanted) != nil || wanted.Spec.Replicas == nil { // An app with an autoscaler has none.
+		return false
 	}
-	for _, object := range deploymentsIn(objects) {
-		var wanted appsv1.Deployment
-		if err := projectchart.Convert(object.Object, &wanted); err != nil {
-			return false, err
-		}
-		isStopped := func(app appsv1.Deployment) bool { return app.Name == wanted.Name && *app.Spec.Replicas == 0 }
-		replicas := wanted.Spec.Replicas // An app with an autoscaler has none.
-		if replicas != nil && *replicas > 0 && slices.ContainsFunc(running, isStopped) {
-			return true, nil
-		}
-	}
-	return false, nil
+	return *wanted.Spec.Replicas > 0 && d.Facts.Cluster.Replicas[wanted.Name] == 0
 }
 
 // apply creates the next revision, and waits for it.
 func (d *Deployment) apply(ctx context.Context, l *lock, current *helm.Release) error {
+	chart, err := projectchart.Load()
+	if err != nil {
+		return err
+	}
 	change, title, revision := d.helm.Install, "Installing the release ", 1
 	if current != nil {
 		change, title, revision = d.helm.Upgrade, "Upgrading the release ", current.Revision+1
 	}
-	err := d.step(title+d.Name, func() error {
+	err = d.step(title+d.Name, func() error {
 		// Helm would go on in the background after an interruption, without the lock.
-		_, err := change(context.WithoutCancel(ctx), d.request())
+		_, err := change(context.WithoutCancel(ctx), helm.Request{Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout})
 		return err
 	})
 	if errors.Is(err, helm.ErrBusy) {

@@ -1,18 +1,15 @@
 package release
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/pmezard/go-difflib/difflib"
 	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/appimage"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -23,45 +20,30 @@ func (d *Deployment) DryRun(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for _, name := range d.builds {
-		ref, err := d.build(ctx, name)
-		if err != nil {
-			return false, err
-		}
-		pinned, _ := appimage.Find(ctx, ref) // as in a push
-		if pinned == "" {
-			d.UI.Info("It would push %s", ref)
-		}
-		d.Values.Put(cmp.Or(pinned, ref.String()), "images", name)
-	}
-	if d.lacksControlPlane {
-		d.UI.Info("It would offer to install the control plane")
-	}
-	if d.UploadSecrets {
-		d.UI.Info("It would upload the local secrets, and restart the apps whose variables or secrets change")
-	}
-	if err := d.noteEnvRevisions(ctx); err != nil {
-		return false, err
-	}
-	if stored, _ := d.storedLogins(ctx, d.Namespace); len(stored) > 0 && len(d.given.ImagePullSecrets) == 0 {
-		d.Values.Put([]any{pullSecret}, "imagePullSecrets")
-	}
-	next, err := d.plan(ctx, current)
+	wanted := d.plan.Values
+	built, err := d.buildImages(ctx, wanted, &d.Facts.Images)
 	if err != nil {
 		return false, err
 	}
-	if changed, err = d.differs(ctx, current, next); !changed {
+	d.findImages(ctx, built, &d.Facts.Images)
+	d.Facts.PullSecrets = d.pullSecrets(ctx, wanted.ImagePullSecrets)
+	if err := d.replan(ctx); err != nil {
 		return false, err
 	}
-	return true, d.printChanges(current, next)
-}
-
-func (d *Deployment) build(ctx context.Context, image string) (ref name.Tag, err error) {
-	err = d.step(fmt.Sprintf("Building the image %s with %s", image, d.Builder.Engine), func() (err error) {
-		ref, err = d.Builder.Build(ctx, image, d.Project.Builds[image])
-		return err
-	})
-	return ref, err
+	d.showWarnings()
+	if d.lacksControlPlane {
+		d.UI.Info("It would offer to install the control plane")
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.plan.Uploads)) {
+		d.UI.Info("It would upload local secrets to the Secret %s", name)
+	}
+	for _, server := range d.plan.Recreate {
+		d.UI.Info("It would replace the claim of %s, which has never had a volume", server)
+	}
+	if changed, err = d.differs(ctx, current); !changed {
+		return false, err
+	}
+	return true, d.printChanges(current, &helm.Release{Manifest: d.plan.Manifest})
 }
 
 // printChanges prints a line for each object that is created or deleted, and the differences of those that change.

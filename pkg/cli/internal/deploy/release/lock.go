@@ -3,6 +3,7 @@ package release
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/plan"
 )
 
 const (
@@ -35,6 +38,8 @@ type lock struct {
 	// wasDeployed says that the project has run before, and readyRevision is the one to roll back to, or 0.
 	wasDeployed   bool
 	readyRevision int
+	// data is the record of where the project keeps its data, or nil.
+	data *plan.Data
 }
 
 func (r *Release) leaseName() string { return r.Name + "-deploy" }
@@ -114,7 +119,8 @@ func (l *lock) read(ctx context.Context) (isTaken bool, err error) {
 	var text string
 	text, l.wasDeployed = lease.Annotations[readyAnnotation]
 	l.readyRevision, _ = strconv.Atoi(text) // without a number, there is no rollback
-	return lease.Spec.HolderIdentity != nil && *lease.Spec.HolderIdentity != "", nil
+	l.data, err = dataIn(lease)
+	return lease.Spec.HolderIdentity != nil && *lease.Spec.HolderIdentity != "", err
 }
 
 // noteReady records that the pods of a revision are all ready.
@@ -124,13 +130,14 @@ func (l *lock) noteReady(ctx context.Context, revision int) error {
 	}
 	l.readyRevision = revision
 	l.wasDeployed = true
-	return l.annotate(ctx, strconv.Quote(strconv.Itoa(revision)))
+	return l.annotate(ctx, readyAnnotation, strconv.Itoa(revision))
 }
 
-// annotate sets readyAnnotation to a value in JSON.
-func (l *lock) annotate(ctx context.Context, value string) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, readyAnnotation, value)
-	_, err := l.Cluster.Clientset.CoordinationV1().Leases(l.Namespace).Patch(ctx, l.leaseName(), types.MergePatchType, patch, metav1.PatchOptions{})
+func (l *lock) annotate(ctx context.Context, name, value string) error {
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{name: value}}})
+	if err == nil {
+		_, err = l.Cluster.Clientset.CoordinationV1().Leases(l.Namespace).Patch(ctx, l.leaseName(), types.MergePatchType, patch, metav1.PatchOptions{})
+	}
 	if err != nil {
 		return fmt.Errorf("record the state of the release: %w", err)
 	}

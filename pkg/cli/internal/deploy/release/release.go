@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -93,10 +92,6 @@ func (r *Release) objectsOf(revision *helm.Release) ([]*unstructured.Unstructure
 	return objects, nil
 }
 
-func deploymentsIn(objects []*unstructured.Unstructured) []*unstructured.Unstructured {
-	return slices.DeleteFunc(slices.Clone(objects), func(o *unstructured.Unstructured) bool { return o.GetKind() != "Deployment" })
-}
-
 // requirePermissions checks those for the objects of a release, and those that are written as "VERB,VERB RESOURCE.GROUP".
 func (r *Release) requirePermissions(ctx context.Context, objects []*unstructured.Unstructured, written ...string) error {
 	written = append(written, "get,list,create,update,delete secrets", "get,create,update,patch leases.coordination.k8s.io", "list persistentvolumeclaims")
@@ -132,9 +127,12 @@ func (r *Release) step(title string, do func() error) error {
 	return err
 }
 
+// instanceLabel has the name of the project.
+const instanceLabel = "app.kubernetes.io/instance"
+
 // ownLabels returns those of the objects beside the release.
 func (r *Release) ownLabels() map[string]string {
-	return map[string]string{kubernetes.ManagedByLabel: kubernetes.FieldManager, "app.kubernetes.io/instance": r.Name}
+	return map[string]string{kubernetes.ManagedByLabel: kubernetes.FieldManager, instanceLabel: r.Name}
 }
 
 func isOurs(labels map[string]string) bool {

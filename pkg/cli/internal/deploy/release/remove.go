@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
@@ -32,12 +33,14 @@ func (r *Release) Remove(ctx context.Context) (removed bool, err error) {
 		return false, err
 	}
 	return true, r.withLock(ctx, func(ctx context.Context, l *lock) error {
-		if _, err := r.openLocked(ctx, l); err != nil {
+		current, err := r.openLocked(ctx, l)
+		if err != nil {
 			return err
 		}
-		if err := l.noteReady(ctx, 0); err != nil {
+		if err := l.noteRemoval(ctx, current); err != nil {
 			return err
 		}
+		podcheck.RemovePolicy(ctx, r.Cluster, r.Namespace)
 		// The apps go first, so that they can finish their work while the servers and the components exist.
 		if err := r.step("Stopping the apps", func() error { return r.stopApps(ctx) }); err != nil {
 			return err
@@ -131,13 +134,16 @@ func (r *Release) deleteData(ctx context.Context) error {
 	if err := r.step("Deleting the jobs and reminders", func() error { return r.deleteJobs(ctx, jobs) }); err != nil {
 		return err
 	}
-	// The passwords go last, because no deployment could use a volume without them.
 	return r.step("Deleting the volumes and Secrets", func() error {
 		claims, err := r.claims(ctx)
-		if err == nil {
-			err = r.deleteAll(ctx, "v1", "PersistentVolumeClaim", claims)
-		}
 		if err != nil {
+			return err
+		}
+		var names []string
+		for i := range claims {
+			names = append(names, claims[i].Name)
+		}
+		if err := r.deleteAll(ctx, "v1", "PersistentVolumeClaim", names); err != nil {
 			return err
 		}
 		return r.deleteSecrets(ctx)

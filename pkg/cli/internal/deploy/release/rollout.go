@@ -30,29 +30,58 @@ const (
 	revisionAnnotation = "deployment.kubernetes.io/revision"
 )
 
-// noteIfReady makes a revision the target of a rollback if its pods are all ready, whoever has created it.
-func (d *Deployment) noteIfReady(ctx context.Context, l *lock, current *helm.Release) error {
+// noteIfReady makes a revision the target of a rollback if its apps work, whoever has created it. isReplaced says that
+// another one follows.
+func (d *Deployment) noteIfReady(ctx context.Context, l *lock, current *helm.Release, isReplaced bool) error {
 	if current == nil && l.readyRevision > 0 { // "helm uninstall" has removed it
 		return l.noteReady(ctx, 0)
 	}
-	if current == nil || current.Status != helm.Deployed {
+	if current == nil || current.Status != helm.Deployed || !isReplaced {
+		return nil
+	}
+	faults, faultsErr := d.faults(ctx, d.Facts.Cluster.Installed)
+	if current.Revision == l.readyRevision {
+		d.formerFaults = faults
 		return nil
 	}
 	workloads, err := d.Cluster.Workloads(ctx, d.Namespace, projectchart.Selector(d.Name))
-	if err != nil || slices.ContainsFunc(workloads, func(w kubernetes.Workload) bool { return !w.Done }) {
+	isReady := !slices.ContainsFunc(workloads, func(w kubernetes.Workload) bool { return !w.Done })
+	works := isReady && len(faults) == 0 && faultsErr == nil
+	if err != nil || !works {
 		return err
 	}
 	return l.noteReady(ctx, current.Revision)
 }
 
-// finish waits for the pods of a revision, and rolls back if they fail. failure is the error of Helm, or nil.
+// noteSuccess records a revision that works, and where it keeps its data.
+func (d *Deployment) noteSuccess(ctx context.Context, l *lock, revision int) (err error) {
+	data := d.plan.Data
+	data.Origin = originOf(d.RunFile)
+	if data.Volumes, err = d.volumes(ctx); err != nil {
+		return err
+	}
+	if err := l.noteData(ctx, data); err != nil {
+		return err
+	}
+	return l.noteReady(ctx, revision)
+}
+
+// finish waits until the apps of a revision work, and rolls back if they fail. failure is the error of Helm, or nil.
 func (d *Deployment) finish(ctx context.Context, l *lock, revision int, failure error) error {
+	var doubt error
 	if failure == nil {
-		failure = d.await(ctx)
+		failure = d.step("Waiting for the pods of "+d.Name, func() (err error) {
+			if err = d.waitForPods(ctx); err == nil {
+				err, doubt = d.verify(ctx)
+			}
+			return err
+		})
 	}
 	switch {
+	case errors.Is(doubt, errUnverified):
+		return doubt
 	case failure == nil:
-		return l.noteReady(ctx, revision)
+		return errors.Join(d.noteSuccess(ctx, l, revision), doubt)
 	case ctx.Err() != nil:
 		d.UI.Warning("The cluster goes on with revision %d. Run the command again to wait for it, and to roll it back if it fails", revision)
 		return context.Cause(ctx)
@@ -90,15 +119,19 @@ func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", stays, err)
 	}
-	v, err := d.check(ctx, running, history[i], 0)
+	objects, err := d.objectsOf(history[i])
+	if err != nil {
+		return fmt.Errorf("%s: %w", stays, err)
+	}
+	v, err := d.check(ctx, running, objects, 0)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", stays, err)
 	case len(v.broken) > 0:
 		return fmt.Errorf("%s, because the old code of %s would break the instances above. %s, after which they stall until the new code returns",
 			stays, strings.Join(v.broken, ", "), byHand)
-	case len(v.unchecked) > 0 && d.confirm("The old code of %s could not be checked. Roll back anyway?", strings.Join(v.unchecked, ", ")) != nil:
-		return fmt.Errorf("%s. %s", stays, byHand)
+	case len(v.unchecked) > 0 && !d.AllowUnchecked && !d.SkipCheck:
+		return fmt.Errorf("%s, because the old code of %s could not be checked. %s", stays, strings.Join(v.unchecked, ", "), byHand)
 	}
 	if err := d.undoUpload(ctx); err != nil {
 		return fmt.Errorf("%s: %w", stays, err)
