@@ -32,6 +32,7 @@ const daprdEnvironment = `
 | variable | meaning |
 |---|---|
 | ` + "`DAPR_API_TOKEN`" + ` | token that callers of the API must send in the header ` + "`dapr-api-token`" + ` |
+| ` + "`DAPR_REMOTE_API_TOKEN`" + ` | token that replaces it on ` + "`--dapr-remote-http-port`" + ` |
 | ` + "`APP_API_TOKEN`" + ` | token that the sidecar sends to its app in the same header |
 | ` + "`DAPR_TRUST_ANCHORS`" + ` | trusted root certificates in PEM format, for ` + "`--enable-mtls`" + ` |
 | ` + "`DAPR_SENTRY_TOKEN_FILE`" + ` | file with the token for the certificate authority, for ` + "`--enable-mtls`" + ` |

@@ -139,6 +139,7 @@ func TestHelpListsEveryFlag(t *testing.T) {
 	}
 	known["strict-components"], known["disable-direct-connections"] = true, true // only this implementation has them
 	known["secret-refresh-interval"], known["pre-stop"], known["state-transfer"] = true, true, true
+	known["dapr-remote-http-port"] = true
 	for line := range strings.Lines(help) {
 		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "--"); ok {
 			name, _, _ = strings.Cut(name, " ")

@@ -114,6 +114,23 @@ func tcpPorts(t *testing.T, pid int) []string {
 	return ports
 }
 
+func TestTheRemotePortRequiresItsOwnToken(t *testing.T) {
+	t.Parallel()
+	for _, appToken := range []string{"", "of-the-app"} {
+		port := servers.FreePort(t)
+		env := []string{"DAPR_API_TOKEN=" + appToken, "DAPR_REMOTE_API_TOKEN=of-the-owner"}
+		s := start(t, "a", rig.Given{Resources: store("mem"), Env: env, Args: []string{"--dapr-remote-http-port", port}})
+		save := func(url, token string) int {
+			a, err := rig.Request(s.Client, http.MethodPost, url+"/v1.0/state/mem", `[{"key":"k","value":1}]`, "dapr-api-token: "+token)
+			require.NoError(t, err)
+			return a.Status
+		}
+		require.Equal(t, http.StatusNoContent, save(s.URL, appToken))
+		require.Equal(t, http.StatusUnauthorized, save("http://127.0.0.1:"+port, appToken))
+		require.Equal(t, http.StatusNoContent, save("http://127.0.0.1:"+port, "of-the-owner"))
+	}
+}
+
 func TestThePublicPortServesHealthAndMetadataOnly(t *testing.T) {
 	t.Parallel()
 	port := servers.FreePort(t)

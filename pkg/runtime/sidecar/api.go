@@ -29,6 +29,7 @@ import (
 // the process.
 type servers struct {
 	http, public   *httpapi.Server
+	remote         *httpapi.Server // nil without Options.RemotePort
 	grpc, internal *grpcapi.Server
 	direct         *peer.DirectServer // shares the port of internal
 
@@ -80,6 +81,10 @@ func (s *Sidecar) newServers() (*servers, error) {
 	}
 	s.noteCalls(&api, &rpc)
 	v.http, v.grpc = httpapi.New(api), grpcapi.New(rpc)
+	if o.RemotePort != 0 {
+		api.Token = o.RemoteToken
+		v.remote = httpapi.New(api)
+	}
 	extra := peer.ServerOptions()
 	if s.secret != "" {
 		extra = append(extra, peer.RequireSecret(s.secret)...)
@@ -146,6 +151,9 @@ func (v *servers) apply(s *Sidecar, c *resource.Configuration) error {
 		rpc.APILog = telemetry.Scope(s.base, "dapr.runtime.grpc.api-info")
 	}
 	v.http.Apply(api)
+	if v.remote != nil {
+		v.remote.Apply(api)
+	}
 	v.grpc.Apply(rpc)
 	s.targets.apply(filter, s.blocks)
 	return nil
@@ -172,6 +180,10 @@ func (s *Sidecar) serve(ctx context.Context, start func(func() error)) {
 	if l.public != nil {
 		start(func() error { return v.public.Serve(ctx, l.public) })
 		s.log.Info(fmt.Sprintf("Public HTTP server is running on port %d", portOf(l.public)))
+	}
+	if l.remote != nil {
+		start(func() error { return v.remote.Serve(ctx, l.remote) })
+		s.log.Info(fmt.Sprintf("Remote HTTP server is running on port %d", portOf(l.remote)))
 	}
 	if l.preStop != nil {
 		start(func() error { return servePlain(ctx, l.preStop, http.HandlerFunc(s.servePreStop)) })

@@ -14,8 +14,8 @@ import (
 // listeners are bound before anything else starts, so that a port in use ends
 // the process before it has opened a component.
 type listeners struct {
-	http, grpc                         []net.Listener
-	internal, public, metrics, profile net.Listener // nil when not served
+	http, grpc                                 []net.Listener
+	internal, public, remote, metrics, profile net.Listener // nil when not served
 	// preStop is nil without the hook. It is never paused, so that the hook's request waits for a sidecar that starts.
 	preStop net.Listener
 }
@@ -68,6 +68,11 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 			return l, err
 		}
 	}
+	if o.RemotePort != 0 {
+		if l.remote, err = listen("remote", "", o.RemotePort, "--dapr-remote-http-port"); err != nil {
+			return l, err
+		}
+	}
 	if o.EnableMetrics {
 		l.metrics, err = listen("metrics", o.MetricsAddress, o.MetricsPort, "--metrics-port")
 		if errors.Is(err, freeport.ErrInUse) && !o.metricsPortGiven {
@@ -114,7 +119,7 @@ func (l *listeners) all() []*net.Listener {
 			all = append(all, &several[i])
 		}
 	}
-	for _, h := range []*net.Listener{&l.internal, &l.public, &l.metrics, &l.profile} {
+	for _, h := range []*net.Listener{&l.internal, &l.public, &l.remote, &l.metrics, &l.profile} {
 		if *h != nil {
 			all = append(all, h)
 		}

@@ -109,6 +109,11 @@ type Options struct {
 	// DAPR_COMPONENTS_SOCKETS_FOLDER. Empty means /tmp/dapr-components-sockets.
 	ComponentSockets string
 
+	// RemotePort serves the HTTP API on every address, to callers that have RemoteToken in place of APIToken. So the app
+	// can use the API on loopback without a token, while a container publishes it. 0 means no such port.
+	RemotePort  int
+	RemoteToken string
+
 	// DisableDirect makes calls from and to other sidecars use only gRPC.
 	DisableDirect bool
 
@@ -239,6 +244,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		Namespace:        env.get("NAMESPACE"),
 		APIToken:         env.get("DAPR_API_TOKEN"),
 		AppAPIToken:      env.get("APP_API_TOKEN"),
+		RemoteToken:      env.get("DAPR_REMOTE_API_TOKEN"),
 		DisableH2C:       truthy(env.get("DAPR_HTTP_DISABLE_H2C")),
 		ComponentSockets: env.get("DAPR_COMPONENTS_SOCKETS_FOLDER"),
 		SameUserOnly:     truthy(env.get("DAPR_SAME_USER_ONLY")),
@@ -248,7 +254,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		TrustAnchors: env.get("DAPR_TRUST_ANCHORS"),
 	}
 	httpPort, grpcPort, profilePort, metricsPort := port(3500), port(50001), port(7777), port(9090)
-	var appPort, internalPort, publicPort port
+	var appPort, internalPort, publicPort, remotePort port
 	maxBody, readBuffer := size(defaults.MaxBodySize), size(4<<10)
 	var (
 		componentsPath, logLevel, listenAddresses        string
@@ -276,6 +282,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.BoolVar(&o.DisableDirect, "disable-direct-connections", truthy(env.get("DAPR_DISABLE_DIRECT_CONNECTIONS")), "use only gRPC for calls from and to other sidecars")
 	f.Var(&publicPort, "dapr-public-port", "port for health checks and metadata without authentication; off by default")
 	f.StringVar(&o.PublicAddress, "dapr-public-listen-address", "", "address of the public port; the default is every address")
+	f.Var(&remotePort, "dapr-remote-http-port", "second port of the HTTP API, on every address, which requires the token in DAPR_REMOTE_API_TOKEN; off by default")
 	f.StringVar(&listenAddresses, "dapr-listen-addresses", "", "addresses of the HTTP and gRPC APIs, separated by commas; the default is every address")
 	f.Var(&profilePort, "profile-port", "port of the profiling server")
 	f.BoolVar(&o.EnableProfiling, "enable-profiling", false, "serve profiles for pprof on the profiling port")
@@ -336,6 +343,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 
 	o.AppPort, o.HTTPPort, o.GRPCPort = int(appPort), int(httpPort), int(grpcPort)
 	o.InternalPort, o.PublicPort = int(internalPort), int(publicPort)
+	o.RemotePort = int(remotePort)
 	o.ProfilePort, o.MetricsPort, o.metricsPortGiven = int(profilePort), int(metricsPort), given("metrics-port")
 	o.InternalAddress = strings.Trim(o.InternalAddress, "[]")
 	o.MetricsAddress = strings.Trim(o.MetricsAddress, "[]")
@@ -532,15 +540,18 @@ func (o *Options) validateHealth(fail func(string, ...any) error) error {
 	return nil
 }
 
-// validatePorts returns an error if two flags have the same port.
+// validatePorts returns an error if two flags have the same port, or if the remote port would be open to everyone.
 func (o *Options) validatePorts(fail func(string, ...any) error) error {
+	if o.RemotePort != 0 && o.RemoteToken == "" {
+		return fail("--dapr-remote-http-port serves the API on every address: set DAPR_REMOTE_API_TOKEN")
+	}
 	ports := map[int]string{}
 	for _, p := range []struct {
 		flag string
 		port int
 	}{
 		{"app-port", o.AppPort}, {"dapr-http-port", o.HTTPPort}, {"dapr-grpc-port", o.GRPCPort},
-		{"dapr-internal-grpc-port", o.InternalPort}, {"dapr-public-port", o.PublicPort},
+		{"dapr-internal-grpc-port", o.InternalPort}, {"dapr-public-port", o.PublicPort}, {"dapr-remote-http-port", o.RemotePort},
 	} {
 		if p.port == 0 {
 			continue
