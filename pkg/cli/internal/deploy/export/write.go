@@ -20,8 +20,11 @@ import (
 // File is a file of an export.
 type File struct {
 	Content []byte
-	// Private keeps other users of the machine from reading it. Once writes it only if it is missing, and never removes it.
-	Private, Once bool
+	// Private keeps other users of the machine from reading it.
+	Private bool
+	// Shared says that the user may change the file too, so its content builds on what is there. It is never removed, and
+	// the record, which is meant for Git, has no checksum of it.
+	Shared bool
 }
 
 // Files has the files of an export by their relative paths, with slashes.
@@ -30,9 +33,10 @@ type Files map[string]File
 const (
 	// recordName is the file that says which files an export has written, so that the next one knows what the user has changed.
 	recordName    = ".dapr-export.json"
-	recordVersion = 1
+	recordVersion = 2
+	// versionWithoutMemory is the version of the records that have only checksums.
+	versionWithoutMemory = 1
 	// privateDir is a directory that only the user may enter, so the files that containers mount from it can be readable.
-	// The .dockerignore of a project excludes this name, in case the export is inside the project.
 	privateDir = ".dapr"
 )
 
@@ -40,6 +44,7 @@ type record struct {
 	Version int `json:"version"`
 	// Files has the SHA-256 of each file.
 	Files map[string]string `json:"files"`
+	Memory
 }
 
 // checksum ignores the line endings that Git changes on Windows.
@@ -48,15 +53,15 @@ func checksum(content []byte) string {
 }
 
 // Write writes the files into a directory, and removes those that only an earlier export had. If the user has changed
-// one of either, it changes nothing.
-func (files Files) Write(dir string) error {
+// one of either, it changes nothing. Recall returns the Memory afterwards.
+func (files Files) Write(dir string, m Memory) error {
 	old, err := readRecord(dir)
 	if err != nil {
 		return err
 	}
-	next := record{Version: recordVersion, Files: map[string]string{}}
+	next := record{Version: recordVersion, Files: map[string]string{}, Memory: m}
 	for path, file := range files {
-		if !file.Once && !isSecret(path) {
+		if !file.Shared {
 			next.Files[path] = checksum(file.Content)
 		}
 	}
@@ -75,12 +80,9 @@ func (files Files) Write(dir string) error {
 			}
 		}
 	}
-	text, _ := json.MarshalIndent(next, "", "  ") // it has only strings
+	text, _ := json.MarshalIndent(next, "", "  ") // it has only strings and numbers
 	return write(dir, recordName, File{Content: append(text, '\n')})
 }
-
-// isSecret reports whether a file is a copy of local secrets. The record is meant for Git, so it has no checksum of them.
-func isSecret(path string) bool { return strings.HasPrefix(path, privateDir+"/") }
 
 func readRecord(dir string) (r record, err error) {
 	path := filepath.Join(dir, recordName)
@@ -91,12 +93,16 @@ func readRecord(dir string) (r record, err error) {
 	if err != nil {
 		return r, err
 	}
-	isValid := json.Unmarshal(text, &r) == nil && r.Version == recordVersion
+	isValid := json.Unmarshal(text, &r) == nil && (r.Version == recordVersion || r.Version == versionWithoutMemory)
+	slots := slices.Sorted(maps.Values(r.Slots))
+	for i, slot := range slots {
+		isValid = isValid && slot >= 0 && slot < maxSlots && (i == 0 || slot != slots[i-1])
+	}
 	for name := range r.Files {
 		isValid = isValid && filepath.IsLocal(name)
 	}
 	if !isValid {
-		return r, fmt.Errorf("%s is damaged, or was written by a newer dapr: export into another directory", path)
+		return record{}, fmt.Errorf("%s is damaged, or was written by a newer dapr: restore it, upgrade dapr, or export into another directory", path)
 	}
 	return r, nil
 }
@@ -117,21 +123,21 @@ func changedFiles(dir string, old, next record) (changed []string) {
 
 func write(dir, name string, file File) error {
 	path := filepath.Join(dir, name)
-	if _, err := os.Lstat(path); err == nil && file.Once {
-		return nil
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
 	}
-	dirMode, mode := fs.FileMode(0o755), fs.FileMode(0o644)
-	if isSecret(name) {
-		dirMode = 0o700
+	if strings.HasPrefix(name, privateDir+"/") {
+		if err := os.Chmod(filepath.Dir(path), 0o700); err != nil {
+			return err
+		}
 	}
+	// The user may keep the passwords elsewhere, behind a link.
+	if target, err := filepath.EvalSymlinks(path); err == nil && file.Shared {
+		path = target
+	}
+	mode := fs.FileMode(0o644)
 	if file.Private {
 		mode = 0o600
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
-		return err
 	}
 	return atomicfile.WriteFile(path, file.Content, mode)
 }

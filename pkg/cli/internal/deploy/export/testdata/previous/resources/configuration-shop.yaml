@@ -1,0 +1,7 @@
+apiVersion: dapr.io/v1alpha1
+kind: Configuration
+metadata:
+  name: shop
+spec:
+  workflow:
+    onCodeMismatch: stall
