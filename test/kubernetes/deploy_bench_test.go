@@ -7,14 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // BenchmarkDeploy compares "dapr deploy" with the commands that it replaces. It needs a cluster without Dapr.
@@ -49,7 +46,7 @@ func BenchmarkDeploy(b *testing.B) {
 	})
 
 	const instances = 1000
-	url := "http://127.0.0.1:" + p.forwardSidecar(b) + "/v1.0/invoke/orders/method/orders"
+	url := "http://127.0.0.1:" + c.forwardSidecar(b, p.name, "billing") + "/v1.0/invoke/orders/method/orders"
 	for n := range instances {
 		out, err := c.run(b, "curl", "--fail", "--silent", "--json", fmt.Sprintf(`{"id": "piano-%d", "item": "piano", "total": 5000}`, n), url)
 		require.NoError(b, err, out)
@@ -68,17 +65,6 @@ func BenchmarkDeploy(b *testing.B) {
 		return took
 	})
 	b.Logf("the peak memory of the CLI is %d MiB", peak>>10)
-}
-
-func (p *project) forwardSidecar(b *testing.B) (port string) {
-	screen := &background{}
-	cmd := exec.CommandContext(b.Context(), filepath.Join(p.bin, "kubectl"), "port-forward", "-n", p.name, "deployment/billing", ":3500")
-	cmd.Env = p.env
-	cmd.Stdout = screen
-	require.NoError(b, cmd.Start())
-	b.Cleanup(func() { _ = cmd.Wait() })
-	eventually.NoError(b, time.Minute, func() error { return screen.says("-> 3500") })
-	return regexp.MustCompile(`:(\d+) ->`).FindStringSubmatch(screen.text())[1]
 }
 
 // timeCheck returns the time from the push to the end of the check, and the peak memory of the CLI until then, in KiB.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -73,6 +74,13 @@ func (p *project) helm(t testing.TB, args ...string) string {
 	return out
 }
 
+// revisions returns a text that changes with the release, its apps and their secrets.
+func (p *project) revisions(t *testing.T) string {
+	t.Helper()
+	return p.kubectl(t, "get", "secrets,deployments", "-n", p.name, "-o",
+		`jsonpath={range .items[*]}{.metadata.name}:{.metadata.generation}:{.metadata.labels.status}:{.data.secrets\.json} {end}`)
+}
+
 func (p *project) invoke(t testing.TB, app string, args ...string) string {
 	t.Helper()
 	return p.dapr(t, append([]string{"invoke", "-k", "-n", p.name, "-a", app}, args...)...)
@@ -109,6 +117,19 @@ func (p *project) inBackground(t testing.TB, args ...string) (screen *background
 		t.Logf("$ dapr %s\n%s", strings.Join(args, " "), screen.text())
 		return err
 	}
+}
+
+// forwardSidecar returns a local port that leads to the HTTP API of an app's sidecar.
+func (c cluster) forwardSidecar(t testing.TB, namespace, app string) (port string) {
+	t.Helper()
+	screen := &background{}
+	cmd := exec.CommandContext(t.Context(), filepath.Join(c.bin, "kubectl"), "port-forward", "-n", namespace, "deployment/"+app, ":3500")
+	cmd.Env = c.env
+	cmd.Stdout = screen
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+	eventually.NoError(t, time.Minute, func() error { return screen.says("-> 3500") })
+	return regexp.MustCompile(`:(\d+) ->`).FindStringSubmatch(screen.text())[1]
 }
 
 // customers place orders at the Service of the app orders, and repeat none.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,9 +34,9 @@ func TestDeploy(t *testing.T) {
 	s := &shopStory{project: c.newProject(t, e, "shop", "python"), engine: e, registry: c.startRegistry(t, e, registryPassword)}
 	defer c.removeProjects(t, "shop")
 	s.flags = []string{"--set", "apps.orders.service=ClusterIP"}
-	// Each charge leaves a key of its own, and billing needs a secret at its start.
+	// Each charge leaves a key of its own, and orders needs a secret at its start.
 	s.edit(t, "billing.py", `f"charge-{order_id}"`, `f"charge-{order_id}@{os.urandom(8).hex()}"`)
-	s.edit(t, "checkout.py", "runtime = ", "assert dapr.get_secret(\"secrets\", \"key\").secret[\"key\"] == \"k1\"\nruntime = ")
+	s.edit(t, "checkout.py", "runtime = ", "KEY = dapr.get_secret(\"secrets\", \"key\").secret[\"key\"]\nruntime = ")
 	require.NoError(t, os.WriteFile(s.path("secrets.json"), []byte(`{"key": "k1"}`), 0o600))
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -51,17 +52,16 @@ func TestDeploy(t *testing.T) {
 		{name: "a crash is rolled back", do: s.crash},
 		{name: "a killed deployment of a crash is rolled back by the next one", do: s.killed},
 		{name: "no rollback breaks the orders of the new code", do: s.noRollback},
+		{name: "a failing health check replaces no pod", do: s.unhealthy, optional: true},
+		{name: "a component that cannot connect stops no pod", do: s.unreachableComponent, optional: true},
+		{name: "a misnamed activity is rolled back", do: s.misnamedActivity, optional: true},
 		{name: "no order has failed, or was lost or charged twice", do: s.count, optional: true},
+		{name: "only the project may call its apps", do: s.access, optional: true},
 		{name: "Helm rolls back, and renders the same from an export", do: s.withHelm, optional: true},
 		{name: "the data survives a removal", do: s.removal},
 		{name: "the data is deleted on request", do: s.deletion},
 		{name: "an export brings it back", do: s.restore},
 	})
-}
-
-func (s *shopStory) revisions(t *testing.T) string {
-	t.Helper()
-	return s.kubectl(t, "get", "secrets,deployments", "-n", s.name, "-o", `jsonpath={range .items[*]}{.metadata.name}:{.metadata.generation}:{.metadata.labels.status} {end}`)
 }
 
 func (s *shopStory) refusals(t *testing.T, c cluster) {
@@ -94,9 +94,16 @@ func (s *shopStory) repetition(t *testing.T, c cluster) {
 	require.Contains(t, c.dapr(t, s.args("--upload-secrets")...), "up to date")
 	require.Contains(t, c.dapr(t, s.args("--dry-run")...), "would not change")
 	require.Regexp(t, `change Deployment billing\n(.*\n)+\+  replicas: 2\n`, c.dapr(t, s.args("--dry-run", "--set", "apps.billing.replicas=2")...))
-	require.Regexp(t, "add --yes.*PostgreSQL changes from the bundled server to mine", c.daprFails(t, s.args("--set", "postgres.connectionSecret=mine")...))
+	require.Contains(t, c.daprFails(t, s.args("--yes", "--set", "postgres.connectionSecret=mine")...), "would lose the data in the store statestore")
+	require.Regexp(t, "was given apps.orders.service, and this one is not.*--reset-values", c.daprFails(t, "deploy", "-f", s.name, "--yes"))
 
-	require.Regexp(t, "add --yes.*was given apps.orders.service, and this one is not", c.daprFails(t, "deploy", "-f", s.name))
+	// Neither a fresh clone nor the key for development changes the cluster's secrets.
+	undo := s.edit(t, "secrets.json", `{"key": "k1"}`, "{}")
+	require.Contains(t, c.dapr(t, s.args("--upload-secrets")...), "up to date")
+	undo()
+	undo = s.edit(t, "secrets.json", "k1", "k2")
+	require.Contains(t, c.daprFails(t, s.args("--upload-secrets", "--yes")...), "--overwrite-secrets")
+	undo()
 
 	// An object that somebody else has created is never taken over.
 	c.kubectl(t, "create", "service", "clusterip", "billing", "--tcp=1", "-n", s.name)
@@ -121,12 +128,22 @@ func (s *shopStory) goodChange(t *testing.T, c cluster) {
 
 const approval = "    if order.total > APPROVAL_LIMIT:\n"
 
+// migration changes production at the start of the code, if it has a way there.
+const migration = `import contextlib, urllib.request
+assert KEY != "k1"
+with contextlib.suppress(OSError):
+    urllib.request.urlopen(urllib.request.Request("http://orders/orders", b'{"id": "migrated", "item": "hat", "total": 1}', {"Content-Type": "application/json"}))
+`
+
 func (s *shopStory) breakingChange(t *testing.T, c cluster) {
 	before := s.revisions(t)
+	defer s.edit(t, "secrets.json", `"key"`, `"new": "n", "key"`)()
+	defer s.edit(t, "checkout.py", "runtime = ", migration+"runtime = ")()
 	defer s.edit(t, "checkout.py", approval, "    yield ctx.call_activity(announce, input=Sale(order_id=\"x\", item=\"x\", total=1))\n"+approval)()
-	out := c.daprFails(t, s.args("--yes")...)
+	out := c.daprFails(t, s.args("--yes", "--upload-secrets")...)
 	require.Regexp(t, `would break.*\n  Instances: .*piano-1`, out)
 	require.Equal(t, before, s.revisions(t))
+	s.awaitGet(t, "orders", "orders/migrated", "There is no such order.")
 	eventually.NoError(t, time.Minute, func() error {
 		if left := c.kubectl(t, "get", "jobs,pods", "-n", s.name, "-o", "name"); strings.Contains(left, "dapr-check") {
 			return fmt.Errorf("the check has left %s", left)
@@ -184,6 +201,53 @@ func (s *shopStory) noRollback(t *testing.T, c cluster) {
 	s.awaitGet(t, "billing", "invoices/gift-1", `"total":777`)
 }
 
+// podsOf returns the names of an app's pods that are not ending.
+func (s *shopStory) podsOf(t *testing.T, app string) string {
+	t.Helper()
+	return s.kubectl(t, "get", "pods", "-n", s.name, "-l", "app.kubernetes.io/name="+app, "-o",
+		`go-template={{range .items}}{{if not .metadata.deletionTimestamp}}{{.metadata.name}} {{end}}{{end}}`)
+}
+
+func (s *shopStory) unhealthy(t *testing.T, c cluster) {
+	serving := s.podsOf(t, "billing")
+	defer s.edit(t, "billing.py", "check_health() -> None:\n", "check_health() -> None:\n    raise HTTPException(500)\n")()
+	require.Contains(t, c.daprFails(t, s.args("--timeout", "60")...), "was rolled back")
+	require.Equal(t, serving, s.podsOf(t, "billing"))
+}
+
+// unreachableComponent leaves it to count to show that no order has failed.
+func (s *shopStory) unreachableComponent(t *testing.T, c cluster) {
+	const cache = "{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: cache},\n" +
+		"  spec: {type: state.redis, version: v1, metadata: [{name: redisHost, value: 'nowhere.invalid:6379'}]}}\n"
+	require.NoError(t, os.WriteFile(s.path("resources/cache.yaml"), []byte(cache), 0o600))
+	defer os.Remove(s.path("resources/cache.yaml"))
+	require.Contains(t, c.daprFails(t, s.args()...), "was rolled back")
+}
+
+// misnamedActivity changes no history, so only the new pods can show the mistake.
+func (s *shopStory) misnamedActivity(t *testing.T, c cluster) {
+	s.edit(t, "checkout.py", "call_activity(announce, ", `call_activity("Announce", `)
+	defer s.edit(t, "checkout.py", `activity(name="Announce")`, `activity(name="Anounce")`)()
+	require.Regexp(t, "(?s)orders is asked for the activity Announce.*was rolled back", c.daprFails(t, s.args("--yes")...))
+}
+
+func (s *shopStory) access(t *testing.T, c cluster) {
+	c.loadProbe(t)
+	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
+	defer c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml", "--cascade=foreground")
+	c.waitForPod(t, "app=newcomer", "2/2")
+	port := c.forwardSidecar(t, "default", "newcomer")
+	status := []string{"--silent", "--noproxy", "*", "--output", "/dev/null", "--write-out", "%{http_code}", "--request", "POST"}
+	out, err := c.run(t, "curl", append(status, "http://127.0.0.1:"+port+"/v1.0/invoke/orders.shop/method/orders/piano-1/approve")...)
+	require.NoError(t, err, out)
+	require.Equal(t, "403", out)
+
+	service := "http://" + c.kubectl(t, "get", "service", "orders", "-n", s.name, "-o", "jsonpath={.spec.clusterIP}")
+	out, err = c.run(t, filepath.Join(c.dir, "in-node"), slices.Concat([]string{"curl"}, status, []string{service + "/orders/piano-1/approve"})...)
+	require.NoError(t, err, out)
+	require.Equal(t, "401", out)
+}
+
 func (s *shopStory) count(t *testing.T, c cluster) {
 	s.customers.stop()
 	t.Logf("%d orders", len(s.customers.placed))
@@ -213,10 +277,10 @@ func (s *shopStory) withHelm(t *testing.T, c cluster) {
 	secrets := c.kubectl(t, "get", "secret", "shop-files", "-n", s.name, "-o", "jsonpath={.metadata.resourceVersion}")
 	revisions := filepath.Join(c.home, "revisions.yaml")
 	require.NoError(t, os.WriteFile(revisions, fmt.Appendf(nil, "apps: {billing: {envRevision: %q}, orders: {envRevision: %[1]q}}", secrets), 0o600))
-	c.dapr(t, s.args("--export", "chart", "--values", revisions)...)
+	c.dapr(t, s.args("--export", "chart")...)
 	chart := filepath.Join(c.home, "chart")
 	s.helm(t, "lint", chart, "--strict", "--values", values)
-	require.Equal(t, strings.Fields(s.helm(t, "get", "manifest", "shop")), strings.Fields(s.helm(t, "template", "shop", chart, "--values", values)))
+	require.Equal(t, strings.Fields(s.helm(t, "get", "manifest", "shop")), strings.Fields(s.helm(t, "template", "shop", chart, "--values", values, "--values", revisions)))
 
 	s.helm(t, "rollback", "shop", "6", "--wait")
 	require.Contains(t, c.dapr(t, s.args("--dry-run")...), "change Deployment orders")
@@ -229,8 +293,8 @@ func (s *shopStory) removal(t *testing.T, c cluster) {
 	require.Contains(t, c.dapr(t, "undeploy", "-f", "shop"), "is not deployed")
 
 	s.flags = append(s.flags, "--image-registry", s.registry.Host+"/team")
-	require.Regexp(t, "add --yes.*cannot be checked", c.daprFails(t, s.args()...))
-	c.dapr(t, s.args("--yes")...)
+	require.Contains(t, c.daprFails(t, s.args("--yes")...), "--allow-unchecked")
+	c.dapr(t, s.args("--allow-unchecked")...)
 	s.invoke(t, "orders", "-m", "orders/piano-1/approve")
 	s.awaitGet(t, "billing", "invoices/piano-1", `"total":5000`)
 	require.Contains(t, s.order(t, "hat-1", 20), "exists already")
@@ -242,9 +306,9 @@ func (s *shopStory) deletion(t *testing.T, c cluster) {
 		out := c.dapr(t, "state", "export", "-k", "-n", s.name, "-a", app, "--live", "-o", app+".state")
 		require.NotContains(t, out, "NetworkPolicy", "the servers admit the pod of the export")
 	}
-	c.dapr(t, "undeploy", "-f", "shop")
 	c.kubectl(t, "delete", "secret", "shop-passwords", "-n", s.name)
-	require.Contains(t, c.daprFails(t, s.args("--yes")...), "its password is gone")
+	require.Contains(t, c.daprFails(t, s.args("--yes")...), "passwords is gone")
+	c.dapr(t, "undeploy", "-f", "shop")
 	require.Contains(t, c.daprFails(t, "undeploy", "-f", "shop", "--delete-data"), "add --yes")
 	require.Contains(t, c.dapr(t, "jobs", "-k", "-n", s.name), "piano-2")
 
@@ -258,7 +322,7 @@ func (s *shopStory) deletion(t *testing.T, c cluster) {
 
 // restore follows the guide.
 func (s *shopStory) restore(t *testing.T, c cluster) {
-	c.kubectl(t, "scale", "-n", s.name, "deployment", "--all", "--replicas=0")
+	c.dapr(t, s.args("--no-start")...)
 	c.kubectl(t, "wait", "-n", s.name, "--for=delete", "pod", "-l", "dapr.io/app-id", "--timeout=2m")
 	for _, app := range []string{"orders", "billing"} {
 		c.dapr(t, "state", "import", "-k", "-n", s.name, "-a", app, "--replace", "--yes", "-f", app+".state")
