@@ -99,6 +99,7 @@ var clusterChecks = []check[*snapshot]{
 	{"storage", checkStorage},
 	{"resources", checkClusterResources},
 	{"pod-storage", checkPodStorage},
+	{"project-volumes", checkProjectVolumes},
 	{"encryption", checkClusterEncryption},
 }
 

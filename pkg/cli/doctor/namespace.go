@@ -19,6 +19,7 @@ var namespaceChecks = []check[*snapshot]{
 	{"demand", checkDemand},
 	{"resources", checkClusterResources},
 	{"pod-storage", checkPodStorage},
+	{"project-volumes", checkProjectVolumes},
 	{"encryption", checkClusterEncryption},
 }
 

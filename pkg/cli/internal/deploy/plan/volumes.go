@@ -42,17 +42,15 @@ func (p *planner) hasVolume(server string) bool {
 	return claim != nil && claim.Spec.VolumeName != ""
 }
 
-// lostVolumes returns the bundled servers whose volume is not the one that has held their data. Kubernetes replaces a
-// deleted claim with an empty one.
+// lostVolumes returns the bundled servers that the revision needs, and whose volume is lost.
 func (p *planner) lostVolumes() []string {
+	if p.Cluster == nil {
+		return nil
+	}
+	lost := p.Last.LostVolumes(p.Cluster.Claims)
 	isNeeded := map[string]bool{"postgres": p.Values.Postgres.IsBundled(), "redis": p.Values.Redis.IsBundled()}
 	return slices.DeleteFunc(slices.Clone(bundledServers), func(server string) bool {
-		recorded := p.Last.Volumes[ClaimName(p.Project.Name, server)]
-		if p.Cluster == nil || !isNeeded[server] || recorded == "" {
-			return true
-		}
-		claim := p.claimOf(server)
-		return claim != nil && string(claim.UID) == recorded
+		return !isNeeded[server] || !slices.Contains(lost, ClaimName(p.Project.Name, server))
 	})
 }
 

@@ -134,7 +134,7 @@ func (d *Deployment) otherProjects(ctx context.Context) (others []plan.Other) {
 		if _, hasRun := lease.Annotations[readyAnnotation]; !hasRun || other.Name == d.Name {
 			continue
 		}
-		if data, _ := dataIn(lease); data != nil { // Its own deployment reports a damaged record.
+		if data, _ := plan.RecordIn(lease); data != nil { // Its own deployment reports a damaged record.
 			other.Apps = data.Apps
 			other.HasSameOrigin = data.Origin == originOf(d.RunFile) || d.hasMovedFrom(other.Name, data.Origin)
 		}

@@ -119,7 +119,7 @@ func (l *lock) read(ctx context.Context) (isTaken bool, err error) {
 	var text string
 	text, l.wasDeployed = lease.Annotations[readyAnnotation]
 	l.readyRevision, _ = strconv.Atoi(text) // without a number, there is no rollback
-	l.data, err = dataIn(lease)
+	l.data, err = plan.RecordIn(lease)
 	return lease.Spec.HolderIdentity != nil && *lease.Spec.HolderIdentity != "", err
 }
 

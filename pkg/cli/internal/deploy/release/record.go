@@ -7,25 +7,12 @@ import (
 	"maps"
 	"slices"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 )
-
-// dataAnnotation on the Lease has plan.Data as JSON, because the data outlives the release. The name has the version of
-// this format.
-const dataAnnotation = "deploy.dapr.io/data-v1"
-
-// dataIn returns the record of a Lease, or nil.
-func dataIn(lease *coordinationv1.Lease) (data *plan.Data, err error) {
-	text, exists := lease.Annotations[dataAnnotation]
-	if exists && json.Unmarshal([]byte(text), &data) != nil {
-		return nil, fmt.Errorf(`the record of the project's data is damaged: remove it with "kubectl annotate -n %s lease %s %s-"`, lease.Namespace, lease.Name, dataAnnotation)
-	}
-	return data, nil
-}
 
 // lastData returns where the project's data is, and the values of the newest revision that has not failed. That revision
 // counts for more than the record, because helm may have made it.
@@ -78,26 +65,30 @@ func (l *lock) noteData(ctx context.Context, data plan.Data) error {
 		return err
 	}
 	l.data = &data
-	return l.annotate(ctx, dataAnnotation, string(text))
+	return l.annotate(ctx, plan.RecordAnnotation, string(text))
 }
 
-// volumes returns plan.Data.Volumes.
-func (r *Release) volumes(ctx context.Context) (map[string]string, error) {
+// volumes returns plan.Data.Volumes for the servers among the objects of a revision.
+func (r *Release) volumes(ctx context.Context, objects []*unstructured.Unstructured) (map[string]string, error) {
 	claims, err := r.claims(ctx)
 	volumes := make(map[string]string)
 	for i := range claims {
-		if claims[i].Spec.VolumeName != "" {
-			volumes[claims[i].Name] = string(claims[i].UID)
+		claim := &claims[i]
+		isInUse := slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool {
+			return o.GetKind() == "StatefulSet" && claim.Name == "data-"+o.GetName()+"-0"
+		})
+		if isInUse && claim.Spec.VolumeName != "" {
+			volumes[claim.Name] = string(claim.UID)
 		}
 	}
 	return volumes, err
 }
 
 // noteRemoval keeps what the next deployment has to know of the revision that is removed.
-func (l *lock) noteRemoval(ctx context.Context, current *helm.Release) error {
+func (l *lock) noteRemoval(ctx context.Context, current *helm.Release, objects []*unstructured.Unstructured) error {
 	data, _, err := l.lastData(ctx, current)
 	if err == nil && data.Volumes == nil {
-		data.Volumes, err = l.volumes(ctx)
+		data.Volumes, err = l.volumes(ctx, objects)
 	}
 	if err != nil {
 		return err

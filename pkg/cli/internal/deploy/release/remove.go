@@ -37,7 +37,7 @@ func (r *Release) Remove(ctx context.Context) (removed bool, err error) {
 		if err != nil {
 			return err
 		}
-		if err := l.noteRemoval(ctx, current); err != nil {
+		if err := l.noteRemoval(ctx, current, objects); err != nil {
 			return err
 		}
 		podcheck.RemovePolicy(ctx, r.Cluster, r.Namespace)

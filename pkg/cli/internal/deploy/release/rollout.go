@@ -57,7 +57,7 @@ func (d *Deployment) noteIfReady(ctx context.Context, l *lock, current *helm.Rel
 func (d *Deployment) noteSuccess(ctx context.Context, l *lock, revision int) (err error) {
 	data := d.plan.Data
 	data.Origin = originOf(d.RunFile)
-	if data.Volumes, err = d.volumes(ctx); err != nil {
+	if data.Volumes, err = d.volumes(ctx, d.plan.Objects); err != nil {
 		return err
 	}
 	if err := l.noteData(ctx, data); err != nil {
