@@ -315,15 +315,12 @@ func (s *shopStory) deletion(t *testing.T, c cluster) {
 	c.dapr(t, "undeploy", "-f", "shop", "--delete-data", "--yes")
 	require.Equal(t, "secret/dapr-registry", c.kubectl(t, "get", "secrets,leases,persistentvolumeclaims", "-n", s.name, "-o", "name"))
 	require.NotContains(t, c.dapr(t, "jobs", "-k", "-n", s.name), "piano-2")
-	c.dapr(t, s.args("--upload-secrets")...)
-	require.NotContains(t, s.order(t, "hat-1", 30), "exists already")
-	s.awaitGet(t, "billing", "invoices/hat-1", `"total":30`)
 }
 
 // restore follows the guide.
 func (s *shopStory) restore(t *testing.T, c cluster) {
-	c.dapr(t, s.args("--no-start")...)
-	c.kubectl(t, "wait", "-n", s.name, "--for=delete", "pod", "-l", "dapr.io/app-id", "--timeout=2m")
+	c.dapr(t, s.args("--upload-secrets", "--no-start")...)
+	require.Contains(t, c.kubectl(t, "exec", "-n", s.name, "shop-postgres-0", "--", "sh", "-c", `PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -U postgres -c '\dt'`), "Did not find")
 	for _, app := range []string{"orders", "billing"} {
 		c.dapr(t, "state", "import", "-k", "-n", s.name, "-a", app, "--replace", "--yes", "-f", app+".state")
 	}
