@@ -27,6 +27,8 @@ const (
 	startTimeout = 5 * time.Minute
 	// appHost is not the default of any app. An app that listens there, and only there, has read APP_HOST.
 	appHost = "127.0.0.2"
+	// assignedUser is such as OpenShift gives to a pod, with the group 0.
+	assignedUser = "1000680000"
 )
 
 // private are files of a developer that no image may have.
@@ -36,6 +38,14 @@ var private = []string{".env", "prod.env", ".env.local", "secrets.json", "nested
 type app struct {
 	AppID, AppDirPath string
 	Command           []string
+}
+
+// user returns that of the image for one app, and an assigned one for the other.
+func (a app) user() string {
+	if a.AppID == "billing" {
+		return assignedUser
+	}
+	return "65532"
 }
 
 // project is a new project. Its image is called shop.
@@ -93,6 +103,9 @@ func (p *project) start(t *testing.T, a app, env ...string) *rig.Process {
 		"run", "--name", a.AppID, "--network", "container:pod", "--cap-drop", "ALL", "--security-opt", "no-new-privileges",
 		"--tmpfs", baseimages.Packages, "--workdir", path.Join("/app", a.AppDirPath),
 	}
+	if a.user() == assignedUser {
+		args = append(args, "--user", assignedUser+":0")
+	}
 	for name, value := range p.runFile.Common.Env {
 		env = append(env, name+"="+value)
 	}
@@ -114,7 +127,7 @@ func (p *project) awaitListener(t *testing.T, a app, process *rig.Process, port 
 		return connect(appHost)
 	})
 	assert.ErrorContains(t, connect("127.0.0.1"), "refused", "%s listens only on %s", a.AppID, appHost)
-	assert.Equal(t, "65532", p.Docker(t, "exec", a.AppID, "stat", "-c", "%u", "/proc/1"))
+	assert.Equal(t, a.user(), p.Docker(t, "exec", a.AppID, "stat", "-c", "%u", "/proc/1"))
 }
 
 func TestAppsFinishAnOrder(t *testing.T) {
