@@ -179,5 +179,5 @@ func (p *Project) buildName(b Build, appID string) string {
 	return name
 }
 
-// givenTo returns the user's values for an app.
-func (p *Project) givenTo(app runfile.App) projectchart.App { return p.options.Given.Apps[app.AppID] }
+// givenTo returns the user's values for an app, over those for all apps.
+func (p *Project) givenTo(app runfile.App) projectchart.App { return p.options.Given.App(app.AppID) }
