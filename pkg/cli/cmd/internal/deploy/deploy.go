@@ -130,7 +130,7 @@ func (opts *options) run(ctx context.Context) error {
 	if opts.exportDir != "" {
 		return opts.export(ctx, facts)
 	}
-	if _, err := plan.Of(ctx, facts); err != nil { // These obstacles need no cluster.
+	if _, err := plan.Draft(ctx, facts); err != nil { // These obstacles need no cluster.
 		return err
 	}
 	if err := opts.writeEdits(facts.Project); err != nil {

@@ -47,7 +47,7 @@ func (p *planner) checkName() {
 		case other.Namespace == p.Namespace:
 			p.refuse(`the namespace %s has the project %s or its data, and holds only one: write "name: %[2]s" into the run file to continue that project, `+
 				`or give this one another --namespace`, p.Namespace, other.Name)
-		case other.HasSameOrigin && sharesApp:
+		case other.HasSameOrigin && sharesApp && other.Name != p.Project.Name: // With the same name, it is another environment.
 			p.leave(fmt.Sprintf("this project was deployed as %s in the namespace %s, which keeps running, and keeps its data", other.Name, other.Namespace),
 				fmt.Sprintf(`Write "name: %s" into the run file. %s`, other.Name, p.howToMove(other.Namespace)))
 		case slices.Equal(other.Apps, p.Data.Apps):

@@ -63,7 +63,7 @@ type Cluster struct {
 	LacksControlPlane, LacksScheduler bool
 	// NoVolumes says for a StorageClass why its claims get no volume. The default class is "".
 	NoVolumes map[string]string
-	// Others has the projects with other names, if this one has never been deployed.
+	// Others has the cluster's other projects, if this one has never been deployed.
 	Others []Other
 
 	// Installed has the objects of the newest revision, even if that has failed.
@@ -115,18 +115,26 @@ type planner struct {
 	Facts
 	Plan
 	obstacles []string
+	// isDraft says that the last revision is not known yet.
+	isDraft bool
 }
 
 // Of returns the plan, or an error that lists all obstacles. It changes nothing, not even the facts.
-func Of(ctx context.Context, facts Facts) (*Plan, error) {
-	p := &planner{Facts: facts}
-	for _, obstacle := range facts.Obstacles {
+func Of(ctx context.Context, facts Facts) (*Plan, error) { return (&planner{Facts: facts}).plan(ctx) }
+
+// Draft is Of for a deployment that has not read its cluster yet. It refuses nothing that the last revision could allow.
+func Draft(ctx context.Context, facts Facts) (*Plan, error) {
+	return (&planner{Facts: facts, isDraft: true}).plan(ctx)
+}
+
+func (p *planner) plan(ctx context.Context) (*Plan, error) {
+	for _, obstacle := range p.Obstacles {
 		p.refuseWith(obstacle)
 	}
 	if err := p.chooseValues(); err != nil {
 		return nil, err
 	}
-	isMapped := len(facts.Obstacles) == 0
+	isMapped := len(p.Obstacles) == 0
 	err := p.render(ctx)
 	if err == nil && p.Check != nil {
 		for _, obstacle := range p.Check(&p.Plan) {

@@ -161,6 +161,7 @@ func TestASecondDeployment(t *testing.T) {
 			change: other(plan.Other{Name: "store", Namespace: "store", Apps: []string{"orders"}, HasSameOrigin: true}), refusal: "was deployed as store", waiver: leave,
 		},
 		"another project has the same apps": {change: other(plan.Other{Name: "store", Namespace: "store", Apps: []string{"billing", "orders"}})},
+		"another environment":               {change: other(plan.Other{Name: "shop", Namespace: "staging", Apps: []string{"orders"}, HasSameOrigin: true})},
 		"another project has the namespace": {change: other(plan.Other{Name: "store", Namespace: "shop"}), refusal: "holds only one"},
 		"a volume is deleted": {
 			change: func(f *plan.Facts) { f.Cluster.Claims = f.Cluster.Claims[1:] }, refusal: "the volume data-shop-postgres-0, with the data of postgres, has been deleted", waiver: leave,
@@ -341,4 +342,14 @@ func TestReplicas(t *testing.T) {
 	facts = autoscaled.after(t, mustPlan(t, autoscaled.facts(t)))
 	facts.Cluster.Replicas = map[string]int{"orders": 5}
 	require.NotContains(t, mustPlan(t, facts).Manifest, "replicas: 5")
+}
+
+func TestADraftLeavesThePrefixesToTheCluster(t *testing.T) {
+	actors := component("statestore", "state.redis", is("redisHost", "localhost:6379"), is("actorStateStore", "true"))
+	facts := version{files: files{store: actors}, set: "redis.host=mine:6379"}.facts(t)
+	_, err := plan.Of(t.Context(), facts)
+	require.ErrorContains(t, err, "keyPrefixes")
+	facts.Cluster = nil
+	_, err = plan.Draft(t.Context(), facts)
+	require.NoError(t, err)
 }

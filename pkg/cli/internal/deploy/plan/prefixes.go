@@ -32,7 +32,8 @@ func withKept(given projectchart.Texts, components []projectchart.Object, former
 	return all
 }
 
-func (p *planner) isUnrecorded() bool { return p.Cluster != nil && p.Cluster.IsUnrecorded }
+// isUnrecorded reports whether the stores may have the names of a release that kept no Data.
+func (p *planner) isUnrecorded() bool { return p.isDraft || p.Cluster != nil && p.Cluster.IsUnrecorded }
 
 // These match the parts of a table's name that the chart looks for, and that it adds on the user's own server.
 var (

@@ -80,7 +80,7 @@ func (d *Deployment) Run(ctx context.Context) (changed bool, err error) {
 
 // preflight finds all obstacles that need no image, and returns the newest revision or nil. It changes nothing.
 func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err error) {
-	if err := d.replan(ctx); err != nil { // The objects decide which permissions are needed to read the other facts.
+	if d.plan, err = plan.Draft(ctx, d.Facts); err != nil { // The objects decide which permissions are needed to read the other facts.
 		return nil, err
 	}
 	err = d.requirePermissions(ctx, d.plan.Objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "get,list,create pods",
@@ -139,6 +139,9 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 	}
 	if !changed {
 		return false, d.finish(ctx, l, current.Revision, nil)
+	}
+	if err := d.checkNewObjects(ctx, current); err != nil {
+		return false, err
 	}
 	if err := d.checkUpgrade(ctx, l); err != nil {
 		return false, err
@@ -235,9 +238,31 @@ func (d *Deployment) isStopped(deployment *unstructured.Unstructured) bool {
 	return *wanted.Spec.Replicas > 0 && d.Facts.Cluster.Replicas[wanted.Name] == 0
 }
 
+// checkNewObjects lets Helm refuse an object that somebody else has created.
+func (d *Deployment) checkNewObjects(ctx context.Context, current *helm.Release) error {
+	isNew := func(next *unstructured.Unstructured) bool {
+		return !slices.ContainsFunc(d.Facts.Cluster.Installed, func(o *unstructured.Unstructured) bool {
+			return o.GetKind() == next.GetKind() && o.GetName() == next.GetName()
+		})
+	}
+	if current == nil || !slices.ContainsFunc(d.plan.Objects, isNew) {
+		return nil
+	}
+	request, err := d.request()
+	if err == nil {
+		_, err = d.helm.PlanUpgrade(ctx, request)
+	}
+	return err
+}
+
+func (d *Deployment) request() (helm.Request, error) {
+	chart, err := projectchart.Load()
+	return helm.Request{Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout}, err
+}
+
 // apply creates the next revision, and waits for it.
 func (d *Deployment) apply(ctx context.Context, l *lock, current *helm.Release) error {
-	chart, err := projectchart.Load()
+	request, err := d.request()
 	if err != nil {
 		return err
 	}
@@ -247,7 +272,7 @@ func (d *Deployment) apply(ctx context.Context, l *lock, current *helm.Release) 
 	}
 	err = d.step(title+d.Name, func() error {
 		// Helm would go on in the background after an interruption, without the lock.
-		_, err := change(context.WithoutCancel(ctx), helm.Request{Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout})
+		_, err := change(context.WithoutCancel(ctx), request)
 		return err
 	})
 	if errors.Is(err, helm.ErrBusy) {

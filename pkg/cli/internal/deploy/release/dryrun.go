@@ -43,6 +43,9 @@ func (d *Deployment) DryRun(ctx context.Context) (changed bool, err error) {
 	if changed, err = d.differs(ctx, current); !changed {
 		return false, err
 	}
+	if err := d.checkNewObjects(ctx, current); err != nil {
+		return false, err
+	}
 	return true, d.printChanges(current, &helm.Release{Manifest: d.plan.Manifest})
 }
 

@@ -131,7 +131,7 @@ func (d *Deployment) otherProjects(ctx context.Context) (others []plan.Other) {
 	for i := range leases.Items {
 		lease := &leases.Items[i]
 		other := plan.Other{Name: lease.Labels[instanceLabel], Namespace: lease.Namespace}
-		if _, hasRun := lease.Annotations[readyAnnotation]; !hasRun || other.Name == d.Name {
+		if _, hasRun := lease.Annotations[readyAnnotation]; !hasRun { // That includes this project.
 			continue
 		}
 		if data, _ := plan.RecordIn(lease); data != nil { // Its own deployment reports a damaged record.

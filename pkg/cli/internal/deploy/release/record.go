@@ -1,6 +1,7 @@
 package release
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -63,6 +64,9 @@ func (l *lock) noteData(ctx context.Context, data plan.Data) error {
 	text, err := json.Marshal(data)
 	if err != nil {
 		return err
+	}
+	if recorded, _ := json.Marshal(l.data); bytes.Equal(recorded, text) { // It has the same type.
+		return nil
 	}
 	l.data = &data
 	return l.annotate(ctx, plan.RecordAnnotation, string(text))
