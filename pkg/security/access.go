@@ -73,7 +73,9 @@ type Policy struct {
 	own          ID               // without an app ID
 	inProject    bool
 	anyDomain    bool
-	warnings     []string
+	// readsPaths says that a rule names an operation. Otherwise only the caller decides.
+	readsPaths bool
+	warnings   []string
 }
 
 type appPolicy struct {
@@ -100,6 +102,7 @@ func NewPolicy(r AccessRules) (*Policy, error) {
 		if ap.allowDefault, err = action(ap.field+".defaultAction", app.DefaultAction, allowDefault); err != nil {
 			return nil, err
 		}
+		p.readsPaths = p.readsPaths || len(app.Operations) > 0
 		operations := make([]*operation, len(app.Operations))
 		for j, rule := range app.Operations {
 			o := &operation{OperationRule: rule, field: fmt.Sprintf("%s.operations[%d]", ap.field, j)}

@@ -14,7 +14,7 @@ func (p *Policy) AllowPath(caller *ID, escaped, verb string) Decision {
 		return Decision{Reason: "the path has an invalid escape"}
 	}
 	decision := p.Allow(caller, plain, verb)
-	if !decision.Allowed || p.AllowsAll() {
+	if !decision.Allowed || !p.readsPaths {
 		return decision
 	}
 	bare := withoutParameters(plain)
