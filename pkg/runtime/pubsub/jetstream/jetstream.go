@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/natsconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 // driver has one connection, for publishing and for all subscriptions.
@@ -114,7 +115,7 @@ func (d *driver) GetComponentMetadata() metadata.MetadataMap {
 // Behaviour implements pubsub.Declarer.
 func (d *driver) Behaviour() pubsub.Behaviour {
 	s := &d.settings
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, IgnoresKnownIDs: true, KeepsOrder: true, Parallel: batch, CheckTopic: s.checkTopic, Matches: matches}
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, IgnoresKnownIDs: true, KeepsOrder: true, Parallel: batch, CheckTopic: s.checkTopic, Matches: topicapi.Matches}
 	b.ReportsWildcard = true
 	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
 	b.CheckMetadata = func(metadata map[string]string) error {

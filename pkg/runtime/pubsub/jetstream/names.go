@@ -45,23 +45,6 @@ func (s *settings) checkTopic(topic string, subscribe bool) error {
 	return nil
 }
 
-// matches reports whether a subscription includes the topic. * stands for one part, and > for all the rest.
-func matches(pattern, topic string) bool {
-	parts := strings.Split(topic, ".")
-	wanted := strings.Split(pattern, ".")
-	for i, part := range wanted {
-		switch {
-		case i == len(parts):
-			return false
-		case part == ">":
-			return true
-		case part != "*" && part != parts[i]:
-			return false
-		}
-	}
-	return len(wanted) == len(parts)
-}
-
 // consumerName returns the name of an app's consumer for a topic. The server makes a directory of it, so it must be
 // short, valid on all systems, and differ from others in more than case. The hash tells names apart, and the rest
 // is for people.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
 // A group keeps the events of its topic for ever. Two kinds of readers end with their process, and must keep events only
@@ -41,7 +42,7 @@ func (d *driver) renewHold(ctx context.Context, topic, name, after string) {
 
 // temporaryGroups renews the holds of a temporary consumerID while the component is open, also while its app is down.
 type temporaryGroups struct {
-	topics   sync.Map
+	groups   sync.Map // the keys are of the type pubsub.Subscriber
 	stop     context.CancelFunc
 	renewing sync.WaitGroup
 }
@@ -51,8 +52,9 @@ func (d *driver) holdTemporaryGroups(ctx context.Context) {
 	d.temporary = &temporaryGroups{stop: stop}
 	d.temporary.renewing.Go(func() {
 		for backoff.Sleep(ctx, renewInterval) {
-			for topic := range d.temporary.topics.Range {
-				d.renewHold(ctx, topic.(string), d.consumerID, "")
+			for key := range d.temporary.groups.Range {
+				group := key.(pubsub.Subscriber)
+				d.renewHold(ctx, group.Topic, group.Consumer, "")
 			}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,10 +29,11 @@ var _ pubsub.Inspector = (*driver)(nil)
 // Subscribers implements pubsub.Inspector.
 func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Subscriber, err error) {
 	topics := map[string]bool{topic: true}
-	if topic == "" {
-		topics, err = streams(ctx, d.client)
+	listsAll := topic == ""
+	if listsAll {
+		topics, err = streams(ctx, d.client, "")
 		if err != nil {
-			return nil, fmt.Errorf("list the streams, which needs Redis 6: %w", err)
+			return nil, err
 		}
 	}
 	for topic := range topics {
@@ -40,23 +42,29 @@ func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Su
 			return nil, err
 		}
 		for _, g := range groups {
-			all = append(all, pubsub.Subscriber{Topic: topic, Consumer: g.Name})
+			if !listsAll || !isWildcardGroup(g.Name) { // the group in the wildcard's own stream stands for those
+				all = append(all, pubsub.Subscriber{Topic: topic, Consumer: g.Name})
+			}
 		}
 	}
 	return all, nil
 }
 
-func streams(ctx context.Context, c *redisclient.Client) (map[string]bool, error) {
+// streams returns the streams whose names match a glob pattern of Redis, or all for "".
+func streams(ctx context.Context, c *redisclient.Client, glob string) (map[string]bool, error) {
 	var mu sync.Mutex
 	all := make(map[string]bool)
 	scan := func(ctx context.Context, server redis.Cmdable) error {
-		keys := server.ScanType(ctx, 0, "", 10*page, "stream").Iterator()
+		keys := server.ScanType(ctx, 0, glob, 10*page, "stream").Iterator()
 		for keys.Next(ctx) {
 			mu.Lock()
 			all[keys.Val()] = true
 			mu.Unlock()
 		}
-		return keys.Err()
+		if err := keys.Err(); err != nil {
+			return fmt.Errorf("list the streams, which needs Redis 6 and the command SCAN: %w", err)
+		}
+		return nil
 	}
 	if cluster, ok := c.UniversalClient.(*redis.ClusterClient); ok {
 		return all, cluster.ForEachMaster(ctx, func(ctx context.Context, server *redis.Client) error { return scan(ctx, server) })
@@ -89,8 +97,8 @@ func (d *driver) group(ctx context.Context, s pubsub.Subscriber) (*redis.XInfoGr
 	return nil, fmt.Errorf("%s has not subscribed to the topic %s yet", s.Consumer, s.Topic)
 }
 
-// Backlog implements pubsub.Inspector.
-func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Count, error) {
+// backlogIn counts the events that a group has not acknowledged in one stream.
+func (d *driver) backlogIn(ctx context.Context, s pubsub.Subscriber) (topicapi.Count, error) {
 	g, err := d.group(ctx, s)
 	if err != nil {
 		return topicapi.Count{}, err
@@ -98,7 +106,7 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Cou
 	count := topicapi.Count{Events: g.Pending + max(g.Lag, 0)}
 	delivered := position(g.LastDeliveredID)
 	if g.Lag <= 0 { // before version 7, and after some deletions, Redis does not know it
-		for _, err := range d.Stored(ctx, s.Topic, delivered) {
+		for _, err := range d.storedIn(ctx, s.Topic, delivered) {
 			if err != nil {
 				return count, err
 			}
@@ -137,8 +145,8 @@ func pendingAfter(ctx context.Context, c *redisclient.Client, s pubsub.Subscribe
 	return ids, err
 }
 
-// Waiting implements pubsub.Inspector.
-func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
+// waitingIn returns the events that a group has not acknowledged in one stream.
+func (d *driver) waitingIn(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
 	return func(yield func(*pubsub.Stored, error) bool) {
 		g, err := d.group(ctx, s)
 		for more := true; more && err == nil; {
@@ -167,12 +175,12 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 		if delivered := position(g.LastDeliveredID); delivered.Compare(after) > 0 {
 			after = delivered
 		}
-		d.Stored(ctx, s.Topic, after)(yield)
+		d.storedIn(ctx, s.Topic, after)(yield)
 	}
 }
 
-// Stored implements pubsub.Inspector.
-func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
+// storedIn returns the events of one stream.
+func (d *driver) storedIn(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
 	return func(yield func(*pubsub.Stored, error) bool) {
 		var err error
 		// Events can be large, and the caller may want only a few.
@@ -193,13 +201,13 @@ func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position
 	}
 }
 
-// Purge implements pubsub.Inspector.
-func (d *driver) Purge(ctx context.Context, topic string) error {
+// purgeIn acknowledges all events of one stream for a group.
+func (d *driver) purgeIn(ctx context.Context, s pubsub.Subscriber) error {
+	topic := s.Topic
 	server, err := d.client.Primary(ctx, topic)
 	if err != nil {
 		return err
 	}
-	s := pubsub.Subscriber{Topic: topic, Consumer: d.consumerID}
 	stream := redis.NewMapStringInterfaceCmd(ctx, "XINFO", "STREAM", topic)
 	if err := server.Process(ctx, stream); err != nil {
 		return err
@@ -230,10 +238,16 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 
 // Unsubscribe implements pubsub.Inspector.
 func (d *driver) Unsubscribe(ctx context.Context, s pubsub.Subscriber) error {
-	if err := d.removeReader(ctx, s.Topic, s.Consumer); err != nil {
+	groups, _, err := d.groupsBehind(ctx, s)
+	if err != nil {
 		return err
 	}
-	d.trimAfterDrop(ctx, s.Topic)
+	for _, g := range slices.Backward(groups) { // The first keeps the subscriber in the list until all are gone.
+		if err := d.removeReader(ctx, g.Topic, g.Consumer); err != nil {
+			return err
+		}
+		d.trimAfterDrop(ctx, g.Topic)
+	}
 	return nil
 }
 

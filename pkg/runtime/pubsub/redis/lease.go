@@ -131,8 +131,8 @@ func (s *session) eachPage(ctx context.Context, consumer string, visit func([]re
 // all consumers whether they are alive.
 func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 	s.mu.Lock()
-	unreleased := s.unreleased[s.topic]
-	delete(s.unreleased, s.topic)
+	unreleased := s.unreleased[s.subscriber()]
+	delete(s.unreleased, s.subscriber())
 	s.mu.Unlock()
 	for _, consumer := range unreleased {
 		if err := s.release(ctx, consumer); err != nil {
@@ -309,7 +309,7 @@ func (s *session) end(ctx context.Context) {
 	if err := s.release(ctx, s.name); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unreleased[s.topic] = append(s.unreleased[s.topic], s.name)
+		s.unreleased[s.subscriber()] = append(s.unreleased[s.subscriber()], s.name)
 	}
 }
 

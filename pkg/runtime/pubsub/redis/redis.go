@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 type driver struct {
@@ -44,13 +45,13 @@ type driver struct {
 	unreadWarnings sync.Map
 
 	mu sync.Mutex
-	// unreleased has, by topic, the consumers of sessions that could not release their events.
-	unreleased map[string][]string
+	// unreleased has, by group, the consumers of sessions that could not release their events.
+	unreleased map[pubsub.Subscriber][]string
 }
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{log: l, unreleased: make(map[string][]string), trimWarning: rate.Sometimes{Interval: time.Hour}}
+	return &driver{log: l, unreleased: make(map[pubsub.Subscriber][]string), trimWarning: rate.Sometimes{Interval: time.Hour}}
 }
 
 // Init connects to the server.
@@ -103,7 +104,14 @@ func (d *driver) Features() []contrib.Feature { return nil }
 // Behaviour implements pubsub.Declarer.
 func (d *driver) Behaviour() pubsub.Behaviour {
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(d.concurrency, standardConcurrency), CheckTopic: checkTopic}
-	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
+	b.Matches = topicapi.Matches
+	b.ReportsWildcard = true
+	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail {
+		if topicapi.HasWildcard(req.Topic) {
+			return &wildcardTail{driver: d, req: req, tails: make(map[string]*tail)}
+		}
+		return &tail{driver: d, req: req}
+	}
 	switch {
 	case d.concurrency > 0:
 		b.ParallelSetting = "concurrency"

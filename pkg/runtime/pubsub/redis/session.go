@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 // maxPostponed is how many failed events a session remembers. It keeps only their IDs.
@@ -65,7 +66,10 @@ func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, ha
 
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	s, err := d.newSession(ctx, req)
+	if topicapi.HasWildcard(req.Topic) {
+		return d.receiveWildcard(ctx, req, ordered)
+	}
+	s, err := d.newSession(ctx, req, d.consumerID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -75,7 +79,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 
 // ReceiveAndTrim implements broker.Trimmer.
 func (d *driver) ReceiveAndTrim(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	s, err := d.newSession(ctx, req)
+	s, err := d.newSession(ctx, req, d.consumerID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -153,33 +157,37 @@ func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pu
 	}
 }
 
-// newSession creates the stream and the app's group, unless they exist.
-func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (*session, error) {
+// newSession creates the stream and the group, unless they exist.
+func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest, group string) (*session, error) {
 	server, err := d.reader.client.Primary(ctx, req.Topic)
 	if err != nil {
 		return nil, err
 	}
 	_, err = send(ctx, d.reader.commands, server, func(p redis.Pipeliner) *redis.StatusCmd {
-		return p.XGroupCreateMkStream(ctx, req.Topic, d.consumerID, "0")
+		return p.XGroupCreateMkStream(ctx, req.Topic, group, "0")
 	})
 	exists := err == nil || redis.HasErrorPrefix(err, "BUSYGROUP")
 	if isOutOfMemory(err) { // A full server refuses the command even for an existing group, which must read to make room.
-		_, missing := d.group(ctx, pubsub.Subscriber{Topic: req.Topic, Consumer: d.consumerID})
+		_, missing := d.group(ctx, pubsub.Subscriber{Topic: req.Topic, Consumer: group})
 		exists = missing == nil
 	}
 	if !exists {
 		d.reader.noteFailure(ctx)
-		return nil, fmt.Errorf("create the consumer group %s: %w", d.consumerID, err)
+		return nil, fmt.Errorf("create the consumer group %s: %w", group, err)
 	}
 	if d.temporary != nil {
-		d.temporary.topics.Store(req.Topic, nil)
-		d.renewHold(ctx, req.Topic, d.consumerID, "")
+		d.temporary.groups.Store(pubsub.Subscriber{Topic: req.Topic, Consumer: group}, nil)
+		d.renewHold(ctx, req.Topic, group, "")
 	}
 	return &session{
-		driver: d, server: server, topic: req.Topic, group: d.consumerID, name: d.consumerID + "-" + uuid.NewString(),
+		driver: d, server: server, topic: req.Topic, group: group, name: group + "-" + uuid.NewString(),
 		batch: d.batchOf(req), trimWanted: make(chan struct{}, 1),
 		reclaimWanted: make(chan struct{}, 1), postponed: delay.New[entry](), memory: eventmemory.Of(ctx),
 	}, nil
+}
+
+func (s *session) subscriber() pubsub.Subscriber {
+	return pubsub.Subscriber{Topic: s.topic, Consumer: s.group}
 }
 
 // batchOf returns how many events a subscription reads at a time.

@@ -70,7 +70,7 @@ func TestEventsInOneRead(t *testing.T) {
 		bulk, want int
 	}{"standard": {"", 0, 20}, "chosen": {"3", 0, 3}, "bulk": {"", 100, 100}, "chosen for bulk": {"3", 100, 3}, "huge": {"9999999999", 0, 200}} {
 		d := openWith(t, server, map[string]string{"consumerID": group, "queueDepth": tt.depth})
-		s, err := d.newSession(t.Context(), contrib.SubscribeRequest{Topic: "t", BulkSubscribeConfig: contrib.BulkSubscribeConfig{MaxMessagesCount: tt.bulk}})
+		s, err := d.newSession(t.Context(), contrib.SubscribeRequest{Topic: "t", BulkSubscribeConfig: contrib.BulkSubscribeConfig{MaxMessagesCount: tt.bulk}}, d.consumerID)
 		require.NoError(t, err)
 		events, err := s.readNew(t.Context())
 		require.NoError(t, err)

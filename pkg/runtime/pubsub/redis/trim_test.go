@@ -21,7 +21,7 @@ import (
 func TestTrimKeepsWhatAnyGroupNeeds(t *testing.T) {
 	t.Parallel()
 	d, ctx := open(t, servers.Redis(t), "1m"), t.Context()
-	s, err := d.newSession(ctx, contrib.SubscribeRequest{Topic: "t"})
+	s, err := d.newSession(ctx, contrib.SubscribeRequest{Topic: "t"}, d.consumerID)
 	require.NoError(t, err)
 	leaves := func(want int64, command ...any) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 // Component is a component as it is deployed.
@@ -42,6 +43,10 @@ func (r *resources) checkNeeds(app runfile.App, config *resource.Configuration) 
 		if broker == nil {
 			r.warn("%s: the Subscription %s gets nothing, because the project has no Component %s", s.Source, s.Name(), s.Spec.PubsubName)
 			continue
+		}
+		if broker.place.server == onRedis && topicapi.HasWildcard(s.Spec.Topic) && s.Spec.Metadata["orderedBy"] != "" {
+			r.refuse("%s: the Subscription %s has a wildcard and orderedBy, but the project's Redis keeps no order between topics: publish the events to one topic, or remove orderedBy",
+				s.Source, s.Name())
 		}
 		usesWorkflows := slices.ContainsFunc(s.Spec.Routes.Rules, func(rule resource.Rule) bool { return rule.StartWorkflow != nil || rule.RaiseEvent != nil })
 		if usesWorkflows && !hasStore && slices.Contains(broker.apps, app.AppID) {
