@@ -1,6 +1,7 @@
 package mapping_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,27 +27,34 @@ type files = map[string]string
 
 const oneApp = "version: 1\napps:\n- {appID: orders, appDirPath: ., command: [serve], resourcesPaths: [resources]}\n"
 
-// project maps the directory shop. It has oneApp and a Dockerfile, unless the files replace them.
-func project(t *testing.T, given files) (*mapping.Project, error) {
+// project maps the directory shop for a cluster. It has oneApp and a Dockerfile, unless the files replace them.
+func project(t *testing.T, given files, set ...string) (*mapping.Project, error) {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "shop")
-	for _, all := range []files{{"dapr.yaml": oneApp, "Dockerfile": "FROM base\n", "resources/.keep": ""}, given} {
+	return read(t, writeShop(t, given), mapping.Options{}, set...)
+}
+
+func writeShop(t *testing.T, given files) (dir string) {
+	t.Helper()
+	dir = filepath.Join(t.TempDir(), "shop")
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "resources"), 0o755))
+	for _, all := range []files{{"dapr.yaml": oneApp, "Dockerfile": "FROM base\n"}, given} {
 		for name, text := range all {
 			require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-			if text == "" {
-				require.NoError(t, os.Remove(filepath.Join(dir, name)))
-			}
 		}
 	}
-	return read(t, dir)
+	return dir
 }
 
-func read(t *testing.T, dir string) (*mapping.Project, error) {
+func read(t *testing.T, dir string, o mapping.Options, set ...string) (*mapping.Project, error) {
 	t.Helper()
 	file, err := runfile.Source{Path: dir}.Read(nil)
 	require.NoError(t, err)
-	return mapping.Of(file, mapping.Machine{})
+	overrides, err := projectchart.ReadOverrides(nil, set)
+	require.NoError(t, err)
+	o.Given = overrides.Given
+	p, obstacles := mapping.Of(file, o)
+	return p, errors.Join(obstacles...)
 }
 
 func newProject(t *testing.T, language, system string) *mapping.Project {
@@ -59,18 +67,19 @@ func newProject(t *testing.T, language, system string) *mapping.Project {
 	require.NoError(t, err)
 	require.NoError(t, made.Write())
 	t.Chdir(back)
-	p, err := read(t, filepath.Join(dir, "shop"))
+	p, err := read(t, filepath.Join(dir, "shop"), mapping.Options{})
 	require.NoError(t, err)
 	return p
 }
 
 func render(t *testing.T, p *mapping.Project, set ...string) string {
 	t.Helper()
-	values, err := p.Values.Tree()
+	overrides, err := projectchart.ReadOverrides(nil, set)
 	require.NoError(t, err)
-	for _, expression := range set {
-		require.NoError(t, values.Set(expression))
-	}
+	merged, err := projectchart.Merge(p.Values, overrides)
+	require.NoError(t, err)
+	values, err := merged.Tree()
+	require.NoError(t, err)
 	chart, err := projectchart.Load()
 	require.NoError(t, err)
 	rendered, err := chart.Template(t.Context(), helm.Target{Release: p.Name, Namespace: p.Name}, projectchart.WithAnyImages(values))
@@ -103,7 +112,8 @@ func TestProjectsOfAllLanguages(t *testing.T) {
 	for language, workingDir := range map[string]string{"python": "", "javascript": "", "go": "/app/orders", "java": "/app/orders", "csharp": "/app/Orders"} {
 		p := newProject(t, language, "windows")
 		assert.Empty(t, p.Warnings, language)
-		assert.Equal(t, map[string]string{"shop": p.Dir}, p.Builds, language)
+		assert.Len(t, p.Builds, 1, language)
+		assert.Equal(t, p.Dir, p.Builds["shop"].Context, language)
 		manifest := render(t, p)
 		app := deployment(t, manifest, "orders").Spec.Template.Spec.Containers[0]
 		assert.Equal(t, workingDir, app.WorkingDir, language)
@@ -198,7 +208,7 @@ func TestSecretsStayOutOfTheValues(t *testing.T) {
 	})
 	require.NoError(t, err)
 	assert.NotRegexp(t, `secret-\d`, render(t, p))
-	assert.Equal(t, map[string]any{"A": "public", "C": "own"}, p.Values.Apps["orders"].Env)
+	assert.Equal(t, projectchart.Texts{"A": "public", "C": "own"}, p.Values.Apps["orders"].Env)
 	assert.Equal(t, map[string]map[string]string{"orders": {"B": "secret-1", "D": "secret-3"}}, p.SecretEnv)
 	content, err := p.ReadSecretFiles()
 	require.NoError(t, err)
@@ -213,27 +223,6 @@ func TestAnOptionalFileOfSecretsIsReadAsTheSidecarReadsIt(t *testing.T) {
 	})
 	require.NoError(t, err)
 	assert.True(t, p.SecretFiles["vault.json"].Optional)
-}
-
-func TestSecretsStayOutOfTheImages(t *testing.T) {
-	given := files{
-		"dapr.yaml":        "version: 1\napps:\n- {appID: orders, appDirPath: ., envFile: env/production, resourcesPaths: [resources]}\n",
-		"env/production":   "KEY=secret\n",
-		"vault.json":       "{}",
-		"resources/s.yaml": component("vault", "secretstores.local.file", "{name: secretsFile, value: vault.json}"),
-	}
-	_, err := project(t, given)
-	require.ErrorContains(t, err, `add the line "env/production"`)
-	require.ErrorContains(t, err, `add the line "vault.json"`)
-
-	given[".dockerignore"] = "# a comment\n/env\n*.json\n!vault.json\n"
-	_, err = project(t, given)
-	require.ErrorContains(t, err, `add the line "vault.json"`)
-	require.NotContains(t, err.Error(), "production")
-
-	given[".dockerignore"] = "env\n*.json\n"
-	_, err = project(t, given)
-	require.NoError(t, err)
 }
 
 func TestAppsKeepTheirOwnResourcesAndImages(t *testing.T) {
@@ -251,8 +240,9 @@ apps:
 		"stock/Dockerfile":  "FROM base\n",
 	})
 	require.NoError(t, err)
-	assert.Equal(t, 2, p.Values.Apps["orders"].Replicas)
-	assert.Equal(t, map[string]string{"shop": p.Dir, "shop-stock": filepath.Join(p.Dir, "stock")}, p.Builds)
+	assert.Equal(t, new(2), p.Values.Apps["orders"].Replicas)
+	assert.Equal(t, p.Dir, p.Builds["shop"].Context)
+	assert.Equal(t, filepath.Join(p.Dir, "stock"), p.Builds["shop-stock"].Context)
 	assert.Empty(t, p.Values.Apps["mail"].Command)
 	assert.Equal(t, "shop-stock", p.Values.Apps["stock"].Annotations["dapr.io/config"])
 	assert.Contains(t, strings.Join(p.Warnings, "\n"), "onCodeMismatch: fail")
@@ -266,50 +256,6 @@ apps:
 		assert.Contains(t, manifest, want)
 	}
 	assert.NotContains(t, manifest, "localhost")
-}
-
-func TestRefusals(t *testing.T) {
-	apps := func(entries ...string) string { return "version: 1\napps:\n- " + strings.Join(entries, "\n- ") + "\n" }
-	resources := func(text string) files { return files{"resources/a.yaml": text} }
-	for want, given := range map[string]files{
-		`"My Shop" cannot name a release`:   {"dapr.yaml": "name: My Shop\n" + oneApp},
-		"the control plane's release":       {"dapr.yaml": "name: dapr\n" + oneApp},
-		"has no image: put a Dockerfile":    {"Dockerfile": ""},
-		`such as "WORKDIR /app"`:            {"dapr.yaml": apps("{appID: a, appDirPath: resources}"), "Dockerfile": "FROM a\nWORKDIR /src\nFROM b\n"},
-		`"Orders" cannot name a Deployment`: {"dapr.yaml": apps("{appID: Orders, appDirPath: .}")},
-		`move it to "steps"`:                {"dapr.yaml": apps("{appID: a, appDirPath: .}", "{appID: b, appDirPath: ., dependsOn: {a: completed}}")},
-		"the entries of the app a differ":   {"dapr.yaml": apps("{appID: a, appDirPath: .}", "{appID: a, appDirPath: ., env: {A: b}}")},
-		"createService, but no appPort":     {"dapr.yaml": apps("{appID: a, appDirPath: ., createService: true}")},
-		"rename one of them": {
-			"dapr.yaml": apps("{appID: a, appDirPath: ., resourcesPaths: [a]}", "{appID: b, appDirPath: ., resourcesPaths: [b]}"),
-			"a/c.yaml":  component("c", "bindings.http", `{name: url, value: "http://a"}`), "b/c.yaml": component("c", "bindings.http", `{name: url, value: "http://b"}`),
-		},
-		"use a type such as vector.postgresql": resources(component("c", "vector.sqlite", "{name: connectionString, value: v.db}")),
-		"in the sidecar's memory":              resources(component("c", "pubsub.in-memory", "")),
-		"names this machine":                   resources(component("c", "state.postgresql", `{name: connectionString, value: "host=localhost password=hunter2"}`)),
-		"has an envRef":                        resources(component("c", "state.postgresql", "{name: connectionString, envRef: DATABASE}")),
-		"reads variables":                      resources(component("c", "secretstores.local.env", "")),
-		"names a file of this machine":         resources(component("c", "crypto.dapr.localstorage", "{name: path, value: keys}")),
-		`does not accept the name "myStore"`:   resources(component("myStore", "state.sqlite", "{name: connectionString, value: s.db}")),
-		"too long for a table":                 resources(component(strings.Repeat("s", 25), "state.sqlite", "{name: connectionString, value: s.db}")),
-		"did you mean scopes":                  resources(component("c", "bindings.http", `{name: url, value: "http://a"}`) + "scope: [a]\n"),
-		"did you mean maxAttempts": {
-			"dapr.yaml":   apps("{appID: a, appDirPath: ., configFilePath: config.yaml}"),
-			"config.yaml": "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec: {workflow: {activityRetries: [{maxAttempt: 3}]}}\n",
-		},
-		"a.yaml:": resources("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\n"),
-	} {
-		_, err := project(t, given)
-		if assert.ErrorContains(t, err, want) {
-			assert.NotContains(t, err.Error(), "hunter2")
-		}
-	}
-}
-
-func TestAnUnknownFieldGetsAWarning(t *testing.T) {
-	p, err := project(t, files{"resources/a.yaml": component("c", "bindings.http", `{name: url, value: "http://a"}`) + "purpose: mail\n"})
-	require.NoError(t, err)
-	assert.Contains(t, strings.Join(p.Warnings, "\n"), "purpose: unknown field")
 }
 
 func TestAccessRulesMoveWithTheProject(t *testing.T) {

@@ -68,6 +68,9 @@ func (p *Project) loadResources(file *runfile.File) *resources {
 	}
 	for _, u := range r.used {
 		r.checkLocalSecrets(u.Resource)
+		if r.options.Target == Compose {
+			r.checkForCompose(u.Resource)
+		}
 	}
 	r.keepApart()
 	r.checkGivenNames()
@@ -136,9 +139,6 @@ func (r *resources) mapResource(u *used) bool {
 		r.refuse("%s: the MCPServer %s runs a program, which the sidecar's image does not have: serve it over HTTP", h.Source, h.Name())
 	}
 	r.checkAddresses(u.Resource)
-	if r.options.Target == Compose {
-		r.checkForCompose(u.Resource)
-	}
 	r.nameResource(h)
 	h.Metadata.Namespace = ""
 	return true
