@@ -84,7 +84,7 @@ func (d *driver) memory(ctx context.Context, topic string) (used, limit int64) {
 
 // LargestHolder implements broker.RoomMaker.
 func (d *driver) LargestHolder(ctx context.Context) (largest retention.Holder, found bool) {
-	topics, _ := streams(ctx, d.client) // those that it has found in time are better than none
+	topics, _ := streams(ctx, d.client, "") // those that it has found in time are better than none
 	for topic := range topics {
 		length, mean, err := d.measure(ctx, topic)
 		if err == nil && length*mean > largest.Bytes {
