@@ -382,6 +382,10 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		o.AppHealthCheck = false
 		o.Warnings = append(o.Warnings, "flag --enable-app-health-check has no effect without --app-port, the port of the app to check")
 	}
+	if o.RemotePort != 0 && o.RemoteToken == "" {
+		o.RemotePort = 0
+		o.Warnings = append(o.Warnings, "flag --dapr-remote-http-port has no effect without DAPR_REMOTE_API_TOKEN, the token that callers of this port need")
+	}
 	for _, name := range notAvailableEnv {
 		if env.get(name) != "" {
 			o.Warnings = append(o.Warnings, fmt.Sprintf("environment variable %s has no effect: the feature is not available yet", name))
@@ -540,11 +544,8 @@ func (o *Options) validateHealth(fail func(string, ...any) error) error {
 	return nil
 }
 
-// validatePorts returns an error if two flags have the same port, or if the remote port would be open to everyone.
+// validatePorts returns an error if two flags have the same port.
 func (o *Options) validatePorts(fail func(string, ...any) error) error {
-	if o.RemotePort != 0 && o.RemoteToken == "" {
-		return fail("--dapr-remote-http-port serves the API on every address: set DAPR_REMOTE_API_TOKEN")
-	}
 	ports := map[int]string{}
 	for _, p := range []struct {
 		flag string

@@ -89,6 +89,14 @@ func TestFlagsWithOneDash(t *testing.T) {
 	require.True(t, o.placementOff)
 }
 
+func TestTheRemotePortStaysClosedWithoutAToken(t *testing.T) {
+	o, err := ParseOptions([]string{"--app-id", "a", "--dapr-remote-http-port", "3502"}, env())
+	require.NoError(t, err)
+	require.Zero(t, o.RemotePort)
+	require.Len(t, o.Warnings, 1)
+	require.Contains(t, o.Warnings[0], "DAPR_REMOTE_API_TOKEN")
+}
+
 func TestHealthCheckWithoutAPort(t *testing.T) {
 	o, err := ParseOptions([]string{"--app-id", "a", "--enable-app-health-check"}, env())
 	require.NoError(t, err)
@@ -113,7 +121,6 @@ func TestParseOptionsErrors(t *testing.T) {
 		{"not a bool", []string{"--enable-metrics=perhaps"}, `--enable-metrics "perhaps": must be true or false`},
 		{"bad port", []string{"--app-id", "a", "--dapr-http-port", "99999"}, `--dapr-http-port "99999": must be a port number from 1 to 65535`},
 		{"same port twice", []string{"--app-id", "a", "--app-port", "3500"}, "--app-port and --dapr-http-port are both 3500: give each its own port"},
-		{"remote port without a token", []string{"--app-id", "a", "--dapr-remote-http-port", "3502"}, "--dapr-remote-http-port serves the API on every address: set DAPR_REMOTE_API_TOKEN"},
 		{"bad protocol", []string{"--app-id", "a", "--app-protocol", "soap"}, `--app-protocol "soap" is not known: use grpc, grpcs, http, https, h2c`},
 		{"bad level", []string{"--app-id", "a", "--log-level", "loud"}, `--log-level: log level "loud" is not one of debug, info, warn, error, fatal`},
 		{"bad size", []string{"--app-id", "a", "--max-body-size", "4MB"}, `--max-body-size "4MB": "4MB" is not a size: write a number of bytes, or one with a suffix such as 4Ki, 16Mi or 1Gi`},
