@@ -44,7 +44,7 @@ func (r *resources) mapComponent(u *used, c *resource.Component) bool {
 	case typ == fileSecrets:
 		r.mountSecrets(c, u.dir)
 	}
-	if typ != fileSecrets && !isRisky {
+	if typ != fileSecrets {
 		r.checkPaths(c)
 	}
 	r.checkGivenSettings(c)
