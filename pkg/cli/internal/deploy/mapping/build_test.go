@@ -34,7 +34,12 @@ func (r repository) write(t *testing.T) (dir string) {
 	if r.apps == nil {
 		r.apps = []string{"{appID: api, appDirPath: api, command: [npm, run, dev]}"}
 	}
-	all := map[string]string{"dapr.yaml": "version: 1\napps:\n- " + strings.Join(r.apps, "\n- "), ".git/HEAD": "", "api/main.js": "", "web/main.js": ""}
+	runFile := "version: 1\napps:\n"
+	for _, entry := range r.apps {
+		// An app that may be meant to run once gets a warning.
+		runFile += "- {restart: always, " + strings.TrimPrefix(entry, "{") + "\n"
+	}
+	all := map[string]string{"dapr.yaml": runFile, ".git/HEAD": "", "api/main.js": "", "web/main.js": ""}
 	maps.Copy(all, r.files)
 	for name, text := range all {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))

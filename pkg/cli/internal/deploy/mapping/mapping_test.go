@@ -133,7 +133,7 @@ func TestOwnServersReplaceTheBundledOnes(t *testing.T) {
 	manifest := render(t, newProject(t, "python", "linux"), "postgres.connectionSecret=db", "redis.host=cache:6380", "redis.passwordSecret=cache", "redis.tls=true",
 		`apps.orders.annotations.dapr\.io/env-from-secret=MINE=mine:key`)
 	assert.NotContains(t, manifest, "StatefulSet")
-	assert.NotContains(t, manifest, "shop-passwords")
+	assert.NotRegexp(t, `shop-passwords\W+(key: )?(postgres|redis)`, manifest, "that Secret has only the apps' token")
 	pod := deployment(t, manifest, "orders").Spec.Template
 	assert.Equal(t, "PROJECT_POSTGRES=db:connectionString,PROJECT_REDIS=cache:password,MINE=mine:key", pod.Annotations["dapr.io/env-from-secret"])
 	assert.Empty(t, pod.Spec.InitContainers)

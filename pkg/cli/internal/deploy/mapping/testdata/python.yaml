@@ -1,4 +1,40 @@
 ---
+# Source: dapr-project/templates/apps.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: "shop-app-billing"
+  labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"billing"}
+spec:
+  podSelector:
+    matchLabels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"billing"}
+  policyTypes: [Ingress]
+  ingress:
+  - from: [{podSelector: {}}]
+  # Other namespaces can scrape the metrics, and call the sidecar, whose access rules decide.
+  - ports:
+    - port: 9090
+    - port: 50002
+
+---
+# Source: dapr-project/templates/apps.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: "shop-app-orders"
+  labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"orders"}
+spec:
+  podSelector:
+    matchLabels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"orders"}
+  policyTypes: [Ingress]
+  ingress:
+  - from: [{podSelector: {}}]
+  # Other namespaces can scrape the metrics, and call the sidecar, whose access rules decide.
+  - ports:
+    - port: 9090
+    - port: 50002
+
+---
 # Source: dapr-project/templates/servers.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -69,13 +105,16 @@ spec:
       # The servers admit this label. The pod of "dapr state export" keeps it, unlike those of selectors and those that begin with dapr.io/.
       labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"billing","deploy.dapr.io/project":"shop"}
       annotations:
+        dapr.io/app-health-probe-timeout: "3000"
         dapr.io/app-id: billing
         dapr.io/app-port: "8080"
+        dapr.io/app-token-secret: shop-passwords
         dapr.io/config: shop
+        dapr.io/enable-app-health-check: "true"
         dapr.io/enabled: "true"
-        dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres,PROJECT_REDIS=shop-passwords:redis
+        dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres-owner,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
-        deploy.dapr.io/resources-checksum: 537b86d106a6
+        deploy.dapr.io/resources-checksum: 5d18adb84252
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -87,9 +126,11 @@ spec:
       imagePullSecrets: []
       initContainers:
       - name: wait-for-postgres
-        image: "postgres:17-alpine"
-        command: [sh, -c, "until pg_isready -h shop-postgres -U postgres -t 2; do sleep 1; done"]
-        resources: {requests: {cpu: 10m, memory: 16Mi}}
+        image: "docker.io/library/postgres:17-alpine"
+        command: [sh, -c, "until PGCONNECT_TIMEOUT=2 psql -h shop-postgres -U dapr -d postgres -c 'SELECT 1'; do sleep 1; done"]
+        env: [{"name":"PGPASSWORD","valueFrom":{"secretKeyRef":{"key":"postgres-owner","name":"shop-passwords"}}}]
+        # A ResourceQuota can demand limits of every container.
+        resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {cpu: 250m, memory: 64Mi}}
         securityContext:
           runAsNonRoot: true
           allowPrivilegeEscalation: false
@@ -98,9 +139,10 @@ spec:
           runAsUser: 70
           runAsGroup: 70
       - name: wait-for-redis
-        image: "redis:7-alpine"
+        image: "docker.io/library/redis:7-alpine"
         command: [sh, -c, "until timeout 2 redis-cli -h shop-redis ping; do sleep 1; done"]
-        resources: {requests: {cpu: 10m, memory: 16Mi}}
+        # A ResourceQuota can demand limits of every container.
+        resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {cpu: 250m, memory: 64Mi}}
         securityContext:
           runAsNonRoot: true
           allowPrivilegeEscalation: false
@@ -119,13 +161,15 @@ spec:
         - {name: "ASPNETCORE_URLS", value: "http://127.0.0.1:8080"}
         - {name: "DOTNET_URLS", value: "http://127.0.0.1:8080"}
         - {name: "SERVER_PORT", value: "8080"}
+        - {name: APP_API_TOKEN, valueFrom: {secretKeyRef: {name: "shop-passwords", key: token}}}
         envFrom:
         - secretRef: {name: "shop-env-billing", optional: true}
         resources: {"requests":{"cpu":"50m","memory":"128Mi"}}
         securityContext: {"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}
         terminationMessagePolicy: FallbackToLogsOnError
-        # This is the sidecar's port. A pod that the injector has missed must not replace a working one.
-        startupProbe: {tcpSocket: {port: 3501}, periodSeconds: 1, failureThreshold: 180}
+        livenessProbe: {"failureThreshold":6,"httpGet":{"path":"/v1.0/healthz?only=app","port":3501},"periodSeconds":10,"timeoutSeconds":3}
+        readinessProbe: {"httpGet":{"path":"/v1.0/healthz?only=app","port":3501},"periodSeconds":2,"timeoutSeconds":3}
+        startupProbe: {"failureThreshold":900,"httpGet":{"path":"/v1.0/healthz?only=app","port":3501},"periodSeconds":1,"timeoutSeconds":3}
         lifecycle: {preStop: {sleep: {seconds: 10}}}
 
 ---
@@ -147,13 +191,16 @@ spec:
       # The servers admit this label. The pod of "dapr state export" keeps it, unlike those of selectors and those that begin with dapr.io/.
       labels: {"app.kubernetes.io/component":"app","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"orders","deploy.dapr.io/project":"shop"}
       annotations:
+        dapr.io/app-health-probe-timeout: "3000"
         dapr.io/app-id: orders
         dapr.io/app-port: "8080"
+        dapr.io/app-token-secret: shop-passwords
         dapr.io/config: shop
+        dapr.io/enable-app-health-check: "true"
         dapr.io/enabled: "true"
-        dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres,PROJECT_REDIS=shop-passwords:redis
+        dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres-owner,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
-        deploy.dapr.io/resources-checksum: 537b86d106a6
+        deploy.dapr.io/resources-checksum: 5d18adb84252
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -165,9 +212,11 @@ spec:
       imagePullSecrets: []
       initContainers:
       - name: wait-for-postgres
-        image: "postgres:17-alpine"
-        command: [sh, -c, "until pg_isready -h shop-postgres -U postgres -t 2; do sleep 1; done"]
-        resources: {requests: {cpu: 10m, memory: 16Mi}}
+        image: "docker.io/library/postgres:17-alpine"
+        command: [sh, -c, "until PGCONNECT_TIMEOUT=2 psql -h shop-postgres -U dapr -d postgres -c 'SELECT 1'; do sleep 1; done"]
+        env: [{"name":"PGPASSWORD","valueFrom":{"secretKeyRef":{"key":"postgres-owner","name":"shop-passwords"}}}]
+        # A ResourceQuota can demand limits of every container.
+        resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {cpu: 250m, memory: 64Mi}}
         securityContext:
           runAsNonRoot: true
           allowPrivilegeEscalation: false
@@ -176,9 +225,10 @@ spec:
           runAsUser: 70
           runAsGroup: 70
       - name: wait-for-redis
-        image: "redis:7-alpine"
+        image: "docker.io/library/redis:7-alpine"
         command: [sh, -c, "until timeout 2 redis-cli -h shop-redis ping; do sleep 1; done"]
-        resources: {requests: {cpu: 10m, memory: 16Mi}}
+        # A ResourceQuota can demand limits of every container.
+        resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {cpu: 250m, memory: 64Mi}}
         securityContext:
           runAsNonRoot: true
           allowPrivilegeEscalation: false
@@ -197,13 +247,15 @@ spec:
         - {name: "ASPNETCORE_URLS", value: "http://127.0.0.1:8080"}
         - {name: "DOTNET_URLS", value: "http://127.0.0.1:8080"}
         - {name: "SERVER_PORT", value: "8080"}
+        - {name: APP_API_TOKEN, valueFrom: {secretKeyRef: {name: "shop-passwords", key: token}}}
         envFrom:
         - secretRef: {name: "shop-env-orders", optional: true}
         resources: {"requests":{"cpu":"50m","memory":"128Mi"}}
         securityContext: {"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}
         terminationMessagePolicy: FallbackToLogsOnError
-        # This is the sidecar's port. A pod that the injector has missed must not replace a working one.
-        startupProbe: {tcpSocket: {port: 3501}, periodSeconds: 1, failureThreshold: 180}
+        livenessProbe: {"failureThreshold":6,"httpGet":{"path":"/v1.0/healthz?only=app","port":3501},"periodSeconds":10,"timeoutSeconds":3}
+        readinessProbe: {"httpGet":{"path":"/v1.0/healthz?only=app","port":3501},"periodSeconds":2,"timeoutSeconds":3}
+        startupProbe: {"failureThreshold":900,"httpGet":{"path":"/v1.0/healthz?only=app","port":3501},"periodSeconds":1,"timeoutSeconds":3}
         lifecycle: {preStop: {sleep: {seconds: 10}}}
 
 ---
@@ -226,13 +278,18 @@ spec:
       imagePullSecrets: []
       containers:
       - name: postgres
-        image: "postgres:17-alpine"
+        image: "docker.io/library/postgres:17-alpine"
         resources: {"requests":{"cpu":"100m","memory":"256Mi"}}
         env:
         # A subdirectory, because the root of a volume belongs to root, and may contain lost+found.
         - {name: PGDATA, value: /var/lib/postgresql/data/pgdata}
-        - {name: POSTGRES_PASSWORD, valueFrom: {secretKeyRef: {name: shop-passwords, key: postgres}}}
+        - {name: POSTGRES_PASSWORD, valueFrom: {"secretKeyRef":{"key":"postgres","name":"shop-passwords"}}}
+        - {name: POSTGRES_OWNER_PASSWORD, valueFrom: {"secretKeyRef":{"key":"postgres-owner","name":"shop-passwords"}}}
+        # Unlike the image's own scripts, a probe also runs on an existing volume, and no client gets in before it has passed.
+        startupProbe: {exec: {command: [sh, -c, "# The image's first, temporary server does not listen on TCP.\npg_isready --host 127.0.0.1 --username postgres || exit\nexec psql --username postgres --dbname postgres --no-psqlrc --quiet --set ON_ERROR_STOP=1 \\\n  --set superuser=\"$POSTGRES_PASSWORD\" --set owner=\"$POSTGRES_OWNER_PASSWORD\" \u003c\u003c'SQL'\nBEGIN;\nSET LOCAL search_path = pg_catalog;\n-- An error must not write a password into the server's log.\nSET LOCAL log_min_error_statement = panic;\nSELECT 'CREATE ROLE dapr' WHERE to_regrole('dapr') IS NULL \\gexec\nALTER ROLE dapr LOGIN PASSWORD :'owner';\nALTER ROLE postgres PASSWORD :'superuser';\nGRANT CREATE ON DATABASE postgres TO dapr;\nGRANT ALL ON SCHEMA public TO dapr;\n-- Only a superuser can add the extension for vector stores.\nSELECT 'CREATE EXTENSION IF NOT EXISTS vector SCHEMA public' FROM pg_available_extensions WHERE name = 'vector' \\gexec\n-- The sidecars of earlier releases were the superuser. Indexes and sequences follow their tables.\nSELECT format('GRANT ALL ON SCHEMA %I TO dapr', nspname), format('ALTER TABLE %I.%I OWNER TO dapr', nspname, relname)\nFROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace\nWHERE relkind IN ('r', 'p') AND relowner = 'postgres'::regrole AND nspname !~ '^pg_' AND nspname \u003c\u003e 'information_schema' \\gexec\nSELECT format('ALTER FUNCTION %s OWNER TO dapr', pg_proc.oid::regprocedure)\nFROM pg_proc JOIN pg_trigger ON tgfoid = pg_proc.oid JOIN pg_namespace ON pg_namespace.oid = pronamespace\nWHERE proowner = 'postgres'::regrole AND nspname !~ '^pg_' \\gexec\nCOMMIT;\nSQL\n"]}, periodSeconds: 2, timeoutSeconds: 60, failureThreshold: 1800}
         readinessProbe: {exec: {command: [pg_isready, -h, 127.0.0.1, -U, postgres]}, periodSeconds: 2, timeoutSeconds: 5}
+        # The status 1 means that the server recovers, which a restart would only prolong.
+        livenessProbe: {exec: {command: [sh, -c, "pg_isready -h 127.0.0.1 -U postgres || test $? = 1"]}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 12}
         volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}]
         securityContext:
           runAsNonRoot: true
@@ -267,13 +324,15 @@ spec:
       imagePullSecrets: []
       containers:
       - name: redis
-        image: "redis:7-alpine"
+        image: "docker.io/library/redis:7-alpine"
         resources: {"requests":{"cpu":"50m","memory":"64Mi"}}
         # With its default settings, a killed Redis loses acknowledged events.
         command: [redis-server, --dir, /data, --appendonly, "yes", --appendfsync, always, --maxmemory, "536870912", --requirepass, $(REDISCLI_AUTH)]
         env:
-        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: shop-passwords, key: redis}}}
+        - {name: REDISCLI_AUTH, valueFrom: {"secretKeyRef":{"key":"redis","name":"shop-passwords"}}}
         readinessProbe: {exec: {command: [redis-cli, -e, ping]}, periodSeconds: 2, timeoutSeconds: 5}
+        # Without -e, the probe also passes while the server loads its data.
+        livenessProbe: {exec: {command: [redis-cli, ping]}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 12}
         volumeMounts: [{name: data, mountPath: /data}]
         securityContext:
           runAsNonRoot: true
@@ -307,8 +366,10 @@ spec:
     value: dapr_statestore_
   - name: host
     value: shop-postgres
-  - name: user
+  - name: database
     value: postgres
+  - name: user
+    value: dapr
   - envRef: PROJECT_POSTGRES
     name: password
   type: state.postgresql
@@ -357,12 +418,22 @@ kind: Configuration
 metadata:
   name: shop
 spec:
+  accessControl:
+    defaultAction: deny
+    policies:
+    - appId: billing
+      defaultAction: allow
+    - appId: orders
+      defaultAction: allow
   metrics:
     http:
+      increasedCardinality: false
       pathMatching:
+      - /orders
       - /orders/{id}
       - /orders/{id}/approve
       - /charges/{id}
+      - /sales
       - /invoices/{id}
   tracing:
     samplingRate: "1"
