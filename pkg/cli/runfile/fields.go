@@ -164,6 +164,10 @@ type reader struct {
 	lookup   func(name string) (string, bool)
 	envFiles map[string]bool // those that were read
 	warnings []*resource.Error
+	// file is the name of the run file in messages.
+	file string
+	// isSelfHosted says that the apps are about to run on this machine.
+	isSelfHosted bool
 }
 
 // warn adds a warning that does not fail "dapr lint".
@@ -297,7 +301,7 @@ func (r *reader) existing(field, base, given string) string {
 // app turns the fields of an app into an App. base is the directory of the run file.
 func (r *reader) app(field, base string, f one, common shared) App {
 	r.Require(field+".appDirPath", f.AppDirPath != "")
-	dir := r.path(field+".appDirPath", base, f.AppDirPath, true)
+	dir := r.appDir(field+".appDirPath", base, f.AppDirPath)
 	if dir != "" {
 		r.resolve(field, dir, &f.shared)
 		// Files in the app's .dapr directory take precedence over those of the section "common".

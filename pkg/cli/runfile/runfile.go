@@ -133,6 +133,8 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	}
 	var content content
 	r := &reader{Document: resource.ReadDocument(name, text, &content), home: s.Home, envFiles: make(map[string]bool)}
+	r.file = name
+	r.isSelfHosted = check != nil
 	r.lookup = os.LookupEnv //nolint:forbidigo // the documented default of Source.Env
 	if s.Env != nil {
 		r.lookup = s.Env.Lookup

@@ -12,7 +12,7 @@ import (
 
 // App is one that has no Dockerfile.
 type App struct {
-	// Dir is where the command starts, and Code is that directory or one below it. The app's manifest, such as go.mod, is in
+	// Dir is where the command starts, and Code has the source code. The app's manifest, such as go.mod, is in
 	// Code or above, up to Top. All are absolute.
 	Dir, Code, Top string
 	// Command is not empty, and is for Linux.

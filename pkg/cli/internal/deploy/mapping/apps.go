@@ -108,7 +108,7 @@ func isDotnet(app runfile.App) bool {
 	if len(app.Command) > 0 && strings.TrimSuffix(filepath.Base(app.Command[0]), ".exe") == "dotnet" {
 		return true
 	}
-	files, _ := os.ReadDir(app.Dir) // the run file has checked the directory
+	files, _ := os.ReadDir(runfile.SourceDir(app.Dir)) // the run file has checked the directory
 	return slices.ContainsFunc(files, func(file os.DirEntry) bool {
 		return slices.Contains([]string{".csproj", ".fsproj", ".vbproj"}, filepath.Ext(file.Name()))
 	})

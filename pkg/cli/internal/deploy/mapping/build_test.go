@@ -97,6 +97,7 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		finished = "FROM node AS build\nCOPY . .\nFROM node\nCOPY --from=build /dist /opt\nENTRYPOINT [\"node\", \"/opt/main.js\"]\n"
 		drafted  = "shop-api: api/Dockerfile [npm run dev]"
 	)
+	inTarget := []string{"{appID: api, appDirPath: api/target, command: [java, -jar, api.jar]}"}
 	inRoot := []string{"{appID: api, appDirPath: ., command: [node, api.js]}", "{appID: web, appDirPath: ., command: [node, web.js]}"}
 	for name, tt := range map[string]struct {
 		repository
@@ -138,6 +139,13 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		"two languages in one place":  {repository{apps: []string{inRoot[0], "{appID: web, appDirPath: ., command: [python, a.py]}"}}, "shop-api: Dockerfile.api [node api.js]", "Write Dockerfile.web for Python"},
 		"an unknown language":         {repository{apps: []string{"{appID: api, appDirPath: api, command: [cargo, run]}"}}, "", "refused: the app api has no Dockerfile"},
 		"a finished image as a value": {repository{api: projectchart.App{Image: "a"}}, "", ""},
+
+		"an app in its build's output": {repository{apps: inTarget, files: texts{"api/pom.xml": ""}}, "shop-api: api/Dockerfile [java -jar api.jar] /app/target", "Write api/Dockerfile for Java"},
+		"the same, with a Dockerfile":  {repository{apps: inTarget, files: texts{"api/pom.xml": "", "api/Dockerfile": "FROM maven\nCOPY pom.xml .\nCMD a\n"}}, "shop-api: api/Dockerfile []", ""},
+		"a jar that is not built yet": {
+			repository{apps: []string{"{appID: api, appDirPath: ., command: [java, -jar, api/target/api.jar]}"}, files: texts{"api/pom.xml": "", "api/Dockerfile": "FROM jre\nCOPY target/*.jar a.lock* /\nCMD a\n"}},
+			"shop-api: api/Dockerfile []", "COPY of target/*.jar",
+		},
 
 		"a command that names the app":     {repository{files: texts{"Dockerfile": tools + "CMD node api/main.js\n"}}, "shop: Dockerfile []", ""},
 		"a command that names another":     {repository{files: texts{"Dockerfile": tools + "CMD node web/main.js\n"}}, "shop: Dockerfile [npm run dev] /app/api", "does not name the app api"},

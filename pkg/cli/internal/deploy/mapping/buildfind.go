@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -35,6 +36,7 @@ func (p *Project) findDockerfile(app runfile.App) *candidate {
 		return found
 	}
 	code := codeDir(app)
+	source := runfile.SourceDir(app.Dir)
 	for _, dir := range dockerfile.Upward(code, p.topOf(app)) {
 		named := dockerfile.In(dir, "Dockerfile."+app.AppID, app.AppID+".Dockerfile")
 		file := cmp.Or(named, dockerfile.In(dir, plainNames...))
@@ -46,8 +48,8 @@ func (p *Project) findDockerfile(app runfile.App) *candidate {
 			found.isForApp = true
 			return found
 		}
-		isAbove := dir != app.Dir && dockerfile.Contains(dir, app.Dir)
-		found.isForApp = !isAbove || mentions(found.text, filepath.Base(app.Dir))
+		isAbove := dir != source && dockerfile.Contains(dir, source)
+		found.isForApp = !isAbove || mentions(found.text, filepath.Base(source))
 		if !isAbove || found.buildsCodeOf(app) {
 			return found
 		}
@@ -57,7 +59,7 @@ func (p *Project) findDockerfile(app runfile.App) *candidate {
 
 // buildsCodeOf reports whether a Dockerfile above an app's directory is no other service's.
 func (c *candidate) buildsCodeOf(app runfile.App) bool {
-	isRead := len(c.stage.Sources) == 0 || c.stage.Reads(dockerfile.Below(c.Context, app.Dir))
+	isRead := len(c.stage.Sources) == 0 || c.stage.Reads(dockerfile.Below(c.Context, runfile.SourceDir(app.Dir)))
 	if !isRead || dockerfile.IsForOtherLanguage(c.text, c.stage, forLinux(app.Command)) {
 		return false
 	}
@@ -70,14 +72,23 @@ func mentions(text, name string) bool {
 	return regexp.MustCompile(`(?m)^[^#\n]*([\s"'=]|[\w.]/)` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `([\s"'/]|\.dll|$)`).MatchString(text)
 }
 
-// codeDir returns the app's directory, or one below it that the command names, as "dotnet run --project src/Api" does.
-func codeDir(app runfile.App) string {
+// codeDir returns the directory of the app's source code. It is the same before and after a build on this machine.
+func codeDir(app runfile.App) string { return runfile.SourceDir(namedDir(app)) }
+
+// namedDir returns the app's directory, or one below it that the command names, as "dotnet run --project src/Api" does.
+func namedDir(app runfile.App) string {
 	for i, word := range app.Command {
 		// The program may be in a virtual environment, and an option may name any file.
 		isOperand := i > 0 && (!strings.HasPrefix(app.Command[i-1], "-") || slices.Contains(projectOptions, app.Command[i-1]))
 		named := filepath.Join(app.Dir, strings.ReplaceAll(word, `\`, "/"))
 		info, err := os.Stat(named)
-		if !isOperand || err != nil || !dockerfile.Contains(app.Dir, named) {
+		if !isOperand || !dockerfile.Contains(app.Dir, named) {
+			continue
+		}
+		if runfile.SourceDir(named) != named && strings.ContainsAny(word, `/\`) {
+			return named
+		}
+		if err != nil {
 			continue
 		}
 		if !info.IsDir() {
@@ -186,9 +197,13 @@ func missingIn(context string, stage *dockerfile.Stage) []string {
 	})
 }
 
-// checkSources only warns, because a pipeline may create the files before its build. A pattern may match nothing.
+// checkSources only warns, because a pipeline may create the files before its build.
 func (p *Project) checkSources(app runfile.App, b Build) {
-	missing := slices.DeleteFunc(missingIn(b.Context, b.stage), func(source string) bool { return strings.ContainsAny(source, "*?[") })
+	// A pattern such as "yarn.lock*" is meant to match nothing at times, but "target/*.jar" is not.
+	isOptional := func(source string) bool {
+		return strings.ContainsAny(source, "*?[") && len(dockerfile.Glob(b.Context, path.Dir(source))) > 0
+	}
+	missing := slices.DeleteFunc(missingIn(b.Context, b.stage), isOptional)
 	if len(missing) > 0 {
 		p.warn("%s has a COPY of %s, which its context %s lacks: create that before the build, or set apps.%s.context", b.Dockerfile, missing[0], b.Context, app.AppID)
 	}

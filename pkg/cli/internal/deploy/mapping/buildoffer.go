@@ -33,7 +33,7 @@ func (p *Project) addedTo(path string) (text string) {
 func (p *Project) offerDockerfile(app runfile.App) *candidate {
 	name := app.AppID
 	others := ""
-	if near := slices.Concat(dockerfile.Near(app.Dir), dockerfile.Glob(p.Dir, "[Dd]ockerfile")); len(near) > 0 {
+	if near := slices.Concat(dockerfile.Near(codeDir(app)), dockerfile.Near(app.Dir), dockerfile.Glob(p.Dir, "[Dd]ockerfile")); len(near) > 0 {
 		others = fmt.Sprintf(" (if %s builds it, set apps.%s.dockerfile=%[1]s)", dockerfile.Below(p.Dir, near[0]), name)
 	}
 	command := p.givenTo(app).Command
@@ -47,12 +47,12 @@ func (p *Project) offerDockerfile(app runfile.App) *candidate {
 	draft := p.draftFor(app, command)
 	if draft == nil {
 		p.refuse("the app %s has no Dockerfile%s, and we can write one only for Python, JavaScript, Go, C#, Maven and Gradle's wrapper: put one into %s, or set apps.%[1]s.image to a finished image",
-			name, others, app.Dir)
+			name, others, codeDir(app))
 		return nil
 	}
 	file := filepath.Join(draft.Dir, plainNames[0])
 	isTaken := dockerfile.In(draft.Dir, plainNames...) != "" || !slices.Contains([]string{"", draft.Text}, p.addedTo(file))
-	if isTaken || draft.Dir != app.Dir || p.hasOtherCodeBelow(app, draft) {
+	if isTaken || draft.Dir != runfile.SourceDir(app.Dir) || p.hasOtherCodeBelow(app, draft) {
 		file += "." + app.AppID
 	}
 	if p.addedTo(file) == "" {
