@@ -23,18 +23,25 @@ type Stage struct {
 	WorkDir string
 	// Sources are the clean paths and patterns that the stage and those before it read from the context.
 	Sources []string
+	// Exposed has the TCP ports of each EXPOSE.
+	Exposed []int
 
-	name                  string
-	hasEntrypoint, hasCmd bool
-	copies                []copied
-	variables             map[string]string
+	name            string
+	entrypoint, cmd []string
+	copies          []copied
+	variables       map[string]string
 }
 
 // copied is a source of the context with its absolute target.
 type copied struct{ source, target string }
 
 // HasCommand reports whether the Dockerfile gives the image an ENTRYPOINT or a CMD.
-func (s *Stage) HasCommand() bool { return s.hasEntrypoint || s.hasCmd }
+func (s *Stage) HasCommand() bool { return isCommand(s.entrypoint) || isCommand(s.cmd) }
+
+func isCommand(words []string) bool { return len(words) > 0 && words[0] != "" }
+
+// Variable returns the value that the stage gives to a variable, or "".
+func (s *Stage) Variable(name string) string { return s.variables[name] }
 
 // PlaceOf returns where the image has a directory of the context, or "" if no COPY brings all of it.
 func (s *Stage) PlaceOf(dir string) string {
@@ -98,6 +105,7 @@ func begin(words []string, earlier []*Stage) *Stage {
 		if parent.name != "" && strings.EqualFold(parent.name, words[0]) {
 			s = *parent
 			s.copies = slices.Clone(parent.copies)
+			s.Exposed = slices.Clone(parent.Exposed)
 			s.variables = maps.Clone(parent.variables)
 		}
 	}
@@ -121,9 +129,11 @@ func (s *Stage) apply(in instruction, global, args map[string]string) {
 	case "WORKDIR":
 		s.WorkDir = s.absolute(strings.Join(words, " "))
 	case "ENTRYPOINT":
-		s.hasEntrypoint = len(words) > 0 && words[0] != ""
+		s.entrypoint = words
 	case "CMD":
-		s.hasCmd = len(words) > 0 && words[0] != ""
+		s.cmd = words
+	case "EXPOSE":
+		s.expose(words)
 	case "COPY", "ADD":
 		if !in.hasFlag("--from=") && len(words) > 1 {
 			s.addCopy(words[:len(words)-1], words[len(words)-1])

@@ -134,3 +134,24 @@ func TestDraft(t *testing.T) {
 		assert.Contains(t, draft.Text, tt.line, tt.command)
 	}
 }
+
+func TestPortOfTheImagesCommand(t *testing.T) {
+	for text, want := range map[string]int{
+		"FROM python\nCMD uvicorn shop:api --port 81":                          81,
+		"FROM python\nENV P=82\nCMD [\"sh\", \"-c\", \"serve --port=$P\"]":     82,
+		"FROM python\nENTRYPOINT [\"gunicorn\"]\nCMD [\"-b\", \":83\", \"a\"]": 83,
+		"FROM jre\nCMD java -Dserver.port=84 -jar a.jar":                       84,
+		"FROM python\nCMD gunicorn --bind 10.0.0.1 a":                          8000,
+		"FROM python\nCMD python -m flask run":                                 5000,
+		"FROM python\nEXPOSE 85/tcp\nCMD flask run":                            85,
+		"FROM nginx:alpine":                                     80,
+		"FROM nginx:alpine\nEXPOSE 86":                          86,
+		"FROM python\nCMD gunicorn -c settings.py a":            0,
+		"FROM python\nCMD uvicorn a --port $APP_PORT":           0,
+		"FROM node\nEXPOSE 87\nCMD node a.js --redis-port 6379": 0,
+	} {
+		s, err := dockerfile.Parse(text, "", nil)
+		require.NoError(t, err, text)
+		assert.Equal(t, want, s.Port(), text)
+	}
+}

@@ -43,9 +43,10 @@ func (p *Project) mapApp(app runfile.App, configuration string) (mapped projectc
 		// As in "dapr run -k", the image has its own command, and that of the run file is for this machine.
 		mapped.Image = app.Image
 		mapped.ImagePullPolicy = app.PullPolicy
-		return mapped
+	} else {
+		p.addBuild(app, &mapped)
 	}
-	p.addBuild(app, &mapped)
+	p.avoidSidecarPorts(app, &mapped)
 	if p.givenTo(app).Command == nil {
 		p.mapArguments(app, mapped.Command)
 	}
@@ -88,6 +89,10 @@ func (p *Project) mapPort(app runfile.App, mapped *projectchart.App) {
 			p.dropTLS(app, mapped)
 		}
 	}
+}
+
+// avoidSidecarPorts moves the sidecar's metrics away from the app's port, and refuses its other ports.
+func (p *Project) avoidSidecarPorts(app runfile.App, mapped *projectchart.App) {
 	switch port := cmp.Or(p.givenTo(app).Port, mapped.Port); port {
 	case sidecarMetrics:
 		mapped.Annotations["dapr.io/metrics-port"] = strconv.Itoa(sidecarMetrics + 1)

@@ -74,6 +74,8 @@ func (p *Project) addBuild(app runfile.App, mapped *projectchart.App) {
 	}
 	if len(given.Command) > 0 || len(mapped.Command) > 0 {
 		mapped.WorkingDir = p.workingDir(app, found.Build)
+	} else if given.Image == "" {
+		p.followImage(app, found.Build, mapped)
 	}
 }
 
