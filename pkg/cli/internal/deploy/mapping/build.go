@@ -68,6 +68,7 @@ func (p *Project) addBuild(app runfile.App, mapped *projectchart.App) {
 	mapped.Build = p.buildName(found.Build, app.AppID)
 	if given.Image == "" && p.options.Given.Images[mapped.Build] == "" {
 		p.checkSources(app, found.Build)
+		p.checkSettingsFiles(app, found.Build)
 	}
 	if given.Command == nil && !p.runsOwnCommand(app, found) {
 		mapped.Command = forLinux(app.Command)

@@ -147,6 +147,14 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 			"shop-api: api/Dockerfile []", "COPY of target/*.jar",
 		},
 
+		"a database in the app's settings": {
+			repository{files: texts{"api/Dockerfile": finished, "api/appsettings.json": "{\n\"Db\": \"Host=localhost;Database=shop\"}"}}, "", "api/appsettings.json:2 names this machine",
+		},
+		"settings that need no server": {
+			repository{files: texts{"api/Dockerfile": finished, "api/src/main/resources/application.properties": "#a=localhost:1\ncors=localhost:2\ndapr=http://localhost:3500\n"}}, "", "",
+		},
+		"variables that the image lacks": {repository{files: texts{"api/package.json": "{}", "api/.env": "A=1"}}, "", "The image of api lacks api/.env"},
+
 		"a command that names the app":     {repository{files: texts{"Dockerfile": tools + "CMD node api/main.js\n"}}, "shop: Dockerfile []", ""},
 		"a command that names another":     {repository{files: texts{"Dockerfile": tools + "CMD node web/main.js\n"}}, "shop: Dockerfile [npm run dev] /app/api", "does not name the app api"},
 		"one command for two programs":     {repository{apps: inRoot, files: texts{"Dockerfile": tools + "CMD node web.js\n"}}, "shop: Dockerfile [node api.js]", "each runs its command"},
