@@ -27,6 +27,8 @@ type Draft struct {
 	Dir, Text string
 	// Ignored has the patterns for a new ignore file.
 	Ignored []string
+	// HasManifest is false if no file declares the app's dependencies, so that the image has none.
+	HasManifest bool
 }
 
 // language says how to recognize and to build an app. Its name is that of "dapr new".
@@ -35,6 +37,9 @@ type language struct {
 	// programs matches the names of its tools. manifests are patterns for the files that declare dependencies.
 	programs  *regexp.Regexp
 	manifests []string
+	// packages are those of the programs that its base image lacks, and install is the command that adds one.
+	packages []string
+	install  string
 	// images matches its base images, and the packages that bring it into another image.
 	images *regexp.Regexp
 	// outputs are what its tools write on a laptop.
@@ -54,12 +59,14 @@ type steps struct {
 var languages = []language{
 	{
 		name: "python", title: "Python", add: (*steps).addPython, images: regexp.MustCompile(`python|conda`),
-		programs:  regexp.MustCompile(`^(python[\d.]*|uv|poetry|uvicorn|gunicorn|flask|fastapi)$`),
-		manifests: []string{"requirements.txt", "pyproject.toml"}, outputs: []string{"**/.venv", "**/__pycache__"},
+		programs: regexp.MustCompile(`^(python[\d.]*|uv|poetry|pipenv|uvicorn|gunicorn|flask|fastapi)$`),
+		packages: []string{"uvicorn", "gunicorn", "flask"}, install: "pip --python /app/.venv/bin/python install --no-cache-dir",
+		manifests: []string{"requirements.txt", "pyproject.toml", "Pipfile"}, outputs: []string{"**/.venv", "**/__pycache__"},
 	},
 	{
 		name: "javascript", title: "JavaScript", add: (*steps).addNode, images: regexp.MustCompile(`node`),
-		programs:  regexp.MustCompile(`^(node|npm|npx|yarn|pnpm)$`),
+		programs: regexp.MustCompile(`^(node|npm|npx|yarn|pnpm|nodemon|ts-node|tsx)$`),
+		packages: []string{"nodemon", "ts-node", "tsx"}, install: "npm install --no-save --no-audit --no-fund",
 		manifests: []string{"package.json"}, outputs: []string{"**/node_modules"},
 	},
 	{
@@ -95,12 +102,12 @@ func IsForOtherLanguage(text string, stage *Stage, command []string) bool {
 	return hasKnownBase && !isMentioned
 }
 
-// DraftFor returns a Dockerfile in which the app's command works, or nil for an unknown language or build tool.
+// DraftFor returns a Dockerfile in which the app's command works, or nil for an unknown language, build tool or program.
 func DraftFor(app App) *Draft {
 	candidates := languagesOf(app.Command)
 	for _, dir := range Upward(app.Code, app.Top) {
 		for _, l := range candidates {
-			if has(dir, l.manifests...) {
+			if has(dir, l.manifests...) && l.provides(dir, app.Command[0]) {
 				return l.draft(app, dir)
 			}
 		}
@@ -126,7 +133,7 @@ WORKDIR /app`
 RUN find . ! -type l ! -perm -g=rw -exec chmod g=u {} +`
 )
 
-var lastVersion = regexp.MustCompile(`[\d.]+$`)
+var lastVersion = regexp.MustCompile(`[\d.]+(-slim)?$`)
 
 func (l language) draft(app App, dir string) *Draft {
 	s := &steps{context: dir}
@@ -134,10 +141,11 @@ func (l language) draft(app App, dir string) *Draft {
 	if !l.add(s, app, dir) {
 		return nil
 	}
+	s.addProgram(l, dir, app.Command[0])
 	own, _ := Parse(starter.Dockerfile(l.name), "", nil) // a test parses each
 	base := own.Base
 	if s.version != "" {
-		base = lastVersion.ReplaceAllLiteralString(base, s.version)
+		base = lastVersion.ReplaceAllString(base, s.version+"${1}")
 	}
 	lines := slices.Concat([]string{draftHeader, "FROM " + base}, s.tools, []string{draftUser}, s.dependencies)
 	lines = append(lines, "COPY --chown=65532:0 . .")
@@ -146,7 +154,7 @@ func (l language) draft(app App, dir string) *Draft {
 	}
 	lines = append(lines, draftShare)
 	ignored := slices.Concat([]string{".git", "**/.dapr", "**/*.env", "**/.env.*", "**/secrets.json"}, l.outputs)
-	return &Draft{Language: l.title, Dir: s.context, Text: strings.Join(lines, "\n") + "\n", Ignored: ignored}
+	return &Draft{Language: l.title, Dir: s.context, Text: strings.Join(lines, "\n") + "\n", Ignored: ignored, HasManifest: has(dir, l.manifests...)}
 }
 
 // run returns the instruction for shell commands whose files the group may change too.

@@ -2,10 +2,12 @@ package dockerfile
 
 import (
 	"encoding/json"
+	"fmt"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -30,6 +32,14 @@ func (s *steps) addPython(app App, dir string) bool {
 	const venv = "python3 -m venv /app/.venv"
 	const install = "pip install --no-cache-dir --requirement requirements.txt"
 	s.dependencies = []string{"ENV PATH=/app/.venv/bin:$PATH PYTHONUNBUFFERED=1"}
+	s.version = pythonVersion(app, dir)
+	// Code that changes its search path imports from the directories above it.
+	if strings.Contains(textOf(app.Code, "*.py"), "sys.path.") {
+		s.include(app.Top, app.Top)
+	}
+	for _, match := range parentRequirement.FindAllStringSubmatch(textOf(dir, "requirements.txt", "pyproject.toml"), -1) {
+		s.include(filepath.Join(dir, match[1]), app.Top)
+	}
 	program := path.Base(app.Command[0])
 	isProject := has(dir, "pyproject.toml") && !has(dir, "requirements.txt")
 	switch {
@@ -43,6 +53,9 @@ func (s *steps) addPython(app App, dir string) bool {
 		} else if has(dir, "requirements.txt") {
 			s.buildIn(dir, venv, install)
 		}
+	case program == "pipenv" || has(dir, "Pipfile") && !has(dir, "requirements.txt"):
+		s.tools = []string{"RUN pip install --no-cache-dir pipenv", "ENV VIRTUAL_ENV=/app/.venv"}
+		s.buildIn(dir, venv, "pipenv install")
 	case !has(dir, "requirements.txt"):
 		s.buildIn(s.context, venv)
 	case dir != s.context || localRequirement.MatchString(textOf(dir, "requirements.txt")):
@@ -50,7 +63,36 @@ func (s *steps) addPython(app App, dir string) bool {
 	default:
 		s.dependencies = append(s.dependencies, "COPY --chown=65532:0 requirements.txt ./", run(venv, install))
 	}
+	s.linkEnvironment(app)
 	return true
+}
+
+var (
+	// parentRequirement matches the path of a dependency outside the project's directory.
+	parentRequirement = regexp.MustCompile(`(?m)(?:^|[\s"':])(\.\./[\w./-]*)`)
+	// pinnedPython matches a .python-version, and the one minor version that a manifest allows.
+	pinnedPython = regexp.MustCompile(`(?m)(?:\A|python(?:_version)? *= *"(?:==|~)?)(3\.\d+)[\d.*]*(?:"|\s*$)`)
+	// pythonLimit matches the first minor version that a manifest does not allow, unless that is still to come.
+	pythonLimit = regexp.MustCompile(`python *= *"[^"]*< *3\.(9|1[0-4])\b`)
+)
+
+// pythonVersion returns the version that a project asks for, or "". Pinned packages often have no wheel for a later one.
+func pythonVersion(app App, dir string) string {
+	manifests := textOf(dir, "pyproject.toml", "Pipfile")
+	var texts []string
+	for _, above := range Upward(dir, app.Top) {
+		texts = append(texts, textOf(above, ".python-version"))
+	}
+	for _, text := range append(texts, manifests) {
+		if match := pinnedPython.FindStringSubmatch(text); match != nil {
+			return match[1]
+		}
+	}
+	if match := pythonLimit.FindStringSubmatch(manifests); match != nil {
+		limit, _ := strconv.Atoi(match[1]) // it has only digits
+		return "3." + strconv.Itoa(limit-1)
+	}
+	return ""
 }
 
 // buildIn sets the commands of the build, and the directory in which they run. The context must be final.
@@ -80,7 +122,13 @@ func (s *steps) addNode(app App, dir string) bool {
 		}
 	}
 	s.include(workspace, app.Top)
+	for _, match := range parentImport.FindAllStringSubmatch(textOf(dir, "package.json", "*.[jt]s", "*.[cm]js"), -1) {
+		s.include(filepath.Join(dir, match[1]), app.Top)
+	}
 	program := path.Base(app.Command[0])
+	if !slices.Contains([]string{"node", "npm", "npx", "yarn", "pnpm"}, program) {
+		s.dependencies = []string{fmt.Sprintf("ENV PATH=%q", path.Join("/app", Below(s.context, workspace), "node_modules/.bin")+":$PATH")}
+	}
 	switch {
 	case program == "pnpm" || has(workspace, "pnpm-lock.yaml"):
 		s.tools = []string{"RUN npm install --global pnpm"}
@@ -96,6 +144,9 @@ func (s *steps) addNode(app App, dir string) bool {
 	return true
 }
 
+// parentImport matches the path of a module or a package outside the project's directory.
+var parentImport = regexp.MustCompile(`(?:(?:from |require\()["']|"file:)(\.\./[^"']*)`)
+
 func (s *steps) addGo(app App, dir string) bool {
 	for _, above := range Upward(dir, app.Top) {
 		if has(above, "go.work") {
@@ -106,7 +157,14 @@ func (s *steps) addGo(app App, dir string) bool {
 	for _, match := range localModule.FindAllStringSubmatch(textOf(dir, "go.mod"), -1) {
 		s.include(filepath.Join(dir, match[1]), app.Top)
 	}
-	if has(dir, "go.mod") {
+	program := app.Command[0]
+	isBinary := strings.Contains(program, "/") && !path.IsAbs(program) && path.Ext(program) == ""
+	switch {
+	case isBinary && has(app.Code, "*.go"):
+		s.buildIn(app.Code, "go build -o "+argument(app.Code, filepath.Join(app.Dir, program))+" .")
+	case isBinary:
+		return false
+	case has(dir, "go.mod"):
 		s.buildIn(app.Code, "go build -o /dev/null ./...")
 	}
 	return true
@@ -128,9 +186,11 @@ func (s *steps) include(name, top string) {
 var javaVersion = regexp.MustCompile(`(?:<(?:java\.version|maven\.compiler\.\w+|release)>|JavaLanguageVersion\.of\(|JavaVersion\.VERSION_|Compatibility = ['"]?)(2\d)\b`)
 
 func (s *steps) addJava(app App, dir string) bool {
+	const maven = "mvn --batch-mode --quiet -DskipTests install"
 	parent := dir
 	for _, above := range Upward(dir, app.Top)[1:] {
-		if strings.Contains(textOf(above, "pom.xml"), "<module>") || has(above, "settings.gradle*") {
+		isModule := strings.Contains(textOf(above, "pom.xml"), Below(above, parent)+"</module>")
+		if isModule || has(above, "settings.gradle*") {
 			parent = above
 		}
 	}
@@ -141,8 +201,10 @@ func (s *steps) addJava(app App, dir string) bool {
 	// Maven's image sets this variable to a directory, which its wrapper takes for arguments.
 	s.dependencies = []string{`ENV MAVEN_CONFIG="" MAVEN_ARGS=-Dmaven.repo.local=/app/.m2/repository GRADLE_USER_HOME=/app/.gradle`}
 	switch {
+	case has(dir, "pom.xml") && parent != dir:
+		s.buildIn(parent, maven+" --also-make --projects "+argument(parent, dir))
 	case has(dir, "pom.xml"):
-		s.buildIn(parent, "mvn --batch-mode --quiet -DskipTests install")
+		s.buildIn(dir, maven)
 	case has(dir, "gradlew"):
 		s.buildIn(dir, "chmod +x gradlew", "./gradlew --no-daemon assemble")
 	case has(parent, "gradlew"):
@@ -150,12 +212,16 @@ func (s *steps) addJava(app App, dir string) bool {
 	default:
 		return false
 	}
+	// A wrapper that was committed on Windows is not executable.
+	if wrapper := filepath.Join(app.Dir, app.Command[0]); filepath.Base(wrapper) == "mvnw" {
+		s.build = append(s.build, "cd /app", "chmod +x "+argument(s.context, wrapper))
+	}
 	return true
 }
 
 var (
 	projectReference = regexp.MustCompile(`<ProjectReference\s+Include="([^"]+)"`)
-	targetFramework  = regexp.MustCompile(`<TargetFrameworks?>net(\d+\.\d)`)
+	targetFramework  = regexp.MustCompile(`<TargetFrameworks?>net(?:coreapp)?(\d+\.\d)`)
 )
 
 func (s *steps) addDotnet(app App, dir string) bool {

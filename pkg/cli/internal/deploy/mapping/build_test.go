@@ -138,6 +138,8 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		"one draft for two apps":      {repository{apps: inRoot}, "shop: Dockerfile [node api.js]", "Write Dockerfile for"},
 		"two languages in one place":  {repository{apps: []string{inRoot[0], "{appID: web, appDirPath: ., command: [python, a.py]}"}}, "shop-api: Dockerfile.api [node api.js]", "Write Dockerfile.web for Python"},
 		"an unknown language":         {repository{apps: []string{"{appID: api, appDirPath: api, command: [cargo, run]}"}}, "", "refused: the app api has no Dockerfile"},
+		"a program of the laptop":     {repository{apps: []string{"{appID: api, appDirPath: api, command: [make]}"}, files: texts{"api/go.mod": ""}}, "", "can write none that runs make"},
+		"no declared dependencies":    {repository{}, drafted, "No file declares the dependencies"},
 		"a finished image as a value": {repository{api: projectchart.App{Image: "a"}}, "", ""},
 
 		"an app in its build's output": {repository{apps: inTarget, files: texts{"api/pom.xml": ""}}, "shop-api: api/Dockerfile [java -jar api.jar] /app/target", "Write api/Dockerfile for Java"},

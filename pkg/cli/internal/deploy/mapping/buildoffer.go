@@ -46,9 +46,12 @@ func (p *Project) offerDockerfile(app runfile.App) *candidate {
 	}
 	draft := p.draftFor(app, command)
 	if draft == nil {
-		p.refuse("the app %s has no Dockerfile%s, and we can write one only for Python, JavaScript, Go, C#, Maven and Gradle's wrapper: put one into %s, or set apps.%[1]s.image to a finished image",
-			name, others, codeDir(app))
+		p.refuse("the app %s has no Dockerfile%s, and we can write none that runs %s: put one into %s, or set apps.%[1]s.image to a finished image, "+
+			"or set apps.%[1]s.command to one of Python, Node.js, Go, .NET, Maven or Gradle's wrapper", name, others, command[0], codeDir(app))
 		return nil
+	}
+	if !draft.HasManifest {
+		p.warn("No file declares the dependencies of the app %s, so its image has none. If it imports a package, declare that, and install it in the Dockerfile", name)
 	}
 	file := filepath.Join(draft.Dir, plainNames[0])
 	isTaken := dockerfile.In(draft.Dir, plainNames...) != "" || !slices.Contains([]string{"", draft.Text}, p.addedTo(file))
