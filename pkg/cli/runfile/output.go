@@ -17,15 +17,26 @@ var outputs = map[string][]string{
 	"bin":    {".csproj"},
 }
 
+// outputDepth is that of bin/Debug/net8.0/publish.
+const outputDepth = 4
+
+// projectFiles show that a directory has a project of its own, wherever it is.
+var projectFiles = []string{".git", Name, "dapr.yml", "Dockerfile", "go.mod", "pom.xml", ".csproj"}
+
 // SourceDir returns the directory of the project whose build writes dir, such as api for api/target or api/build/libs.
 // It returns any other directory as it is.
 func SourceDir(dir string) string {
-	for output := dir; output != filepath.Dir(output); output = filepath.Dir(output) {
+	output := dir
+	for range outputDepth {
+		if hasFile(output, projectFiles) {
+			break
+		}
 		source := filepath.Dir(output)
 		endings := outputs[filepath.Base(output)]
 		if len(endings) > 0 && hasFile(source, endings) {
 			return source
 		}
+		output = source
 	}
 	return dir
 }

@@ -40,3 +40,12 @@ func TestOnlyALocalRunNeedsTheOutputOfABuild(t *testing.T) {
 		assert.False(t, file.Warnings[0].Harmless, "it still fails the lint")
 	}
 }
+
+func TestProjectInTheOutputOfAnotherIsItsOwnSource(t *testing.T) {
+	dir := t.TempDir()
+	app := filepath.Join(dir, "build", "shop", "api")
+	require.NoError(t, os.MkdirAll(app, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "package.json"), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(app, "..", runfile.Name), nil, 0o600))
+	assert.Equal(t, app, runfile.SourceDir(app))
+}
