@@ -130,6 +130,7 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		"a missing stage":   {repository{files: texts{"Dockerfile": tools}, api: projectchart.App{Target: "no"}}, "", `refused: Dockerfile: it has no stage "no"`},
 
 		"no Dockerfile":               {repository{}, drafted, "Write api/Dockerfile for JavaScript"},
+		"an empty one":                {repository{files: texts{"api/Dockerfile": "\n"}}, "shop-api: api/Dockerfile.api [npm run dev]", "Write api/Dockerfile.api"},
 		"one under another name":      {repository{files: texts{"api/Dockerfile.dev": tools}}, drafted, "set apps.api.dockerfile=api/Dockerfile.dev"},
 		"that of another directory":   {repository{files: texts{"Dockerfile": "FROM node\nWORKDIR /app\nCOPY web .\n"}}, drafted, "has no Dockerfile"},
 		"that of another program":     {repository{files: texts{"Dockerfile": finished}}, drafted, "has no Dockerfile"},

@@ -40,7 +40,7 @@ func (p *Project) findDockerfile(app runfile.App) *candidate {
 	for _, dir := range dockerfile.Upward(code, p.topOf(app)) {
 		named := dockerfile.In(dir, "Dockerfile."+app.AppID, app.AppID+".Dockerfile")
 		file := cmp.Or(named, dockerfile.In(dir, plainNames...))
-		if file == "" {
+		if file == "" || isEmpty(file) {
 			continue
 		}
 		found := p.readDockerfile(app, file)
@@ -55,6 +55,12 @@ func (p *Project) findDockerfile(app runfile.App) *candidate {
 		}
 	}
 	return nil
+}
+
+// isEmpty reports whether a Dockerfile is only a placeholder.
+func isEmpty(file string) bool {
+	text, err := dockerfile.Read(file)
+	return err == nil && strings.TrimSpace(text) == ""
 }
 
 // buildsCodeOf reports whether a Dockerfile above an app's directory is no other service's.
