@@ -64,8 +64,8 @@ var languages = []language{
 		manifests: []string{"requirements.txt", "pyproject.toml", "Pipfile"}, outputs: []string{"**/.venv", "**/__pycache__"},
 	},
 	{
-		name: "javascript", title: "JavaScript", add: (*steps).addNode, images: regexp.MustCompile(`node`),
-		programs: regexp.MustCompile(`^(node|npm|npx|yarn|pnpm|nodemon|ts-node|tsx)$`),
+		name: "javascript", title: "JavaScript", add: (*steps).addNode, images: regexp.MustCompile(`node|oven/bun`),
+		programs: regexp.MustCompile(`^(node|npm|npx|yarn|pnpm|bun|nodemon|ts-node|tsx)$`),
 		packages: []string{"nodemon", "ts-node", "tsx"}, install: "npm install --no-save --no-audit --no-fund",
 		manifests: []string{"package.json"}, outputs: []string{"**/node_modules"},
 	},

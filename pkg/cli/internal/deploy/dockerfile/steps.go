@@ -126,10 +126,13 @@ func (s *steps) addNode(app App, dir string) bool {
 		s.include(filepath.Join(dir, match[1]), app.Top)
 	}
 	program := path.Base(app.Command[0])
-	if !slices.Contains([]string{"node", "npm", "npx", "yarn", "pnpm"}, program) {
+	if !slices.Contains([]string{"node", "npm", "npx", "yarn", "pnpm", "bun"}, program) {
 		s.dependencies = []string{fmt.Sprintf("ENV PATH=%q", path.Join("/app", Below(s.context, workspace), "node_modules/.bin")+":$PATH")}
 	}
 	switch {
+	case program == "bun" || has(workspace, "bun.lock*"):
+		s.tools = []string{"RUN npm install --global bun"}
+		s.buildIn(workspace, "bun install")
 	case program == "pnpm" || has(workspace, "pnpm-lock.yaml"):
 		s.tools = []string{"RUN npm install --global pnpm"}
 		s.buildIn(workspace, "pnpm install")
