@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -37,6 +38,16 @@ type copied struct{ source, target string }
 
 // HasCommand reports whether the Dockerfile gives the image an ENTRYPOINT or a CMD.
 func (s *Stage) HasCommand() bool { return isCommand(s.entrypoint) || isCommand(s.cmd) }
+
+// StartsSidecar reports whether the image's command is one of Dapr's, such as "dapr run", in place of the app's.
+func (s *Stage) StartsSidecar() bool { return daprCommand.MatchString(s.commandLine()) }
+
+var daprCommand = regexp.MustCompile(`[\s/](dapr run|daprd)\s`)
+
+// commandLine has a space before and after each word.
+func (s *Stage) commandLine() string {
+	return " " + strings.Join(slices.Concat(s.entrypoint, s.cmd), " ") + " "
+}
 
 func isCommand(words []string) bool { return len(words) > 0 && words[0] != "" }
 

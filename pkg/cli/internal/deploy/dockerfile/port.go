@@ -32,7 +32,7 @@ var (
 
 // Port returns the port on which the image's own command listens, or 0 if the app's code decides that.
 func (s *Stage) Port() int {
-	command := " " + strings.Join(slices.Concat(s.entrypoint, s.cmd), " ")
+	command := s.commandLine()
 	if match := portOption.FindStringSubmatch(command); match != nil {
 		port, _ := strconv.Atoi(match[1]) // it has only digits
 		return port

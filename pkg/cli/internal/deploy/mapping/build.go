@@ -86,6 +86,10 @@ var servers = regexp.MustCompile(`(^|/)(nginx[\w-]*|httpd|caddy|tomcat|jetty)([:
 // runsOwnCommand reports whether the image starts the app. One command cannot start different programs, so the apps that
 // share such an image run those of the run file, if the image has their code.
 func (p *Project) runsOwnCommand(app runfile.App, found *candidate) bool {
+	if found.stage.StartsSidecar() {
+		p.replaceSidecarCommand(app, found.Build)
+		return false
+	}
 	if len(app.Command) == 0 {
 		return true
 	}
@@ -110,6 +114,16 @@ func (p *Project) runsOwnCommand(app runfile.App, found *candidate) bool {
 	p.refuse("the apps %s and %s share %s, whose command would start the same program for both: set apps.%[4]s.command to the app's command in the image, "+
 		"or give it an image of its own with apps.%[4]s.dockerfile, .target or .buildArgs", pair[0], pair[1], found.Dockerfile, app.AppID)
 	return true
+}
+
+// replaceSidecarCommand says why an app does not run a command such as "dapr run", whose sidecar would have none of the
+// project's resources.
+func (p *Project) replaceSidecarCommand(app runfile.App, b Build) {
+	if len(app.Command) == 0 || b.placeOf(app.Dir) == "" {
+		p.refuse("the command in %s starts a sidecar, but the deployed app %s gets its own: set apps.%[2]s.command to the command that starts only the app", b.Dockerfile, app.AppID)
+		return
+	}
+	p.warn("The command in %s starts a sidecar, but the deployed app %s gets its own, so it runs the command of the run file", b.Dockerfile, app.AppID)
 }
 
 // otherProgramIn returns another app that would run the command of a build, although it runs another program than app.

@@ -158,6 +158,8 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		},
 		"variables that the image lacks": {repository{files: texts{"api/package.json": "{}", "api/.env": "A=1"}}, "", "The image of api lacks api/.env"},
 
+		"a command with a sidecar":         {repository{files: texts{"api/Dockerfile": tools + "CMD dapr run -- node main.js\n"}}, "shop-api: api/Dockerfile [npm run dev]", "starts a sidecar"},
+		"a sidecar without the code":       {repository{files: texts{"api/Dockerfile": "FROM a\nCMD /bin/daprd & serve\n"}}, "", "refused: the command in api/Dockerfile starts a sidecar"},
 		"a command that names the app":     {repository{files: texts{"Dockerfile": tools + "CMD node api/main.js\n"}}, "shop: Dockerfile []", ""},
 		"a command that names another":     {repository{files: texts{"Dockerfile": tools + "CMD node web/main.js\n"}}, "shop: Dockerfile [npm run dev] /app/api", "does not name the app api"},
 		"one command for two programs":     {repository{apps: inRoot, files: texts{"Dockerfile": tools + "CMD node web.js\n"}}, "shop: Dockerfile [node api.js]", "each runs its command"},
