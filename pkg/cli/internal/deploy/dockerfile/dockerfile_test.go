@@ -126,6 +126,7 @@ func TestDraft(t *testing.T) {
 		{"python a.py", files{"src/api/requirements.txt": "-e ../lib"}, "src", "python:3.13-slim", "cd ./api"},
 		{"python a.py", files{"src/api/requirements.txt": "", "src/api/a.py": "sys.path.append(up)"}, ".", "python:3.13-slim", "cd ./src/api"},
 		{"bun a.ts", files{"src/api/package.json": "{}"}, "src/api", "node:22-slim", "&& bun install\n"},
+		{"poetry run api", files{"src/api/pyproject.toml": "[tool.poetry.scripts]"}, "src/api", "python:3.13-slim", "&& poetry install\n"},
 		{"nodemon a.js", files{"src/api/package.json": "{}"}, "src/api", "node:22-slim", "--no-save --no-audit --no-fund nodemon\n"},
 		{"vite", files{"src/api/package.json": `{"dependencies": {"vite": "6"}}`}, "src/api", "node:22-slim", `PATH="/app/node_modules/.bin:$PATH"`},
 		{"node a.js", files{"src/api/package.json": "{}", "src/api/a.js": "require('../lib/b')"}, "src", "node:22-slim", "cd ./api"},

@@ -45,7 +45,7 @@ func (s *steps) addPython(app App, dir string) bool {
 	switch {
 	case program == "poetry" || isProject && has(dir, "poetry.lock"):
 		s.tools = []string{"RUN pip install --no-cache-dir poetry", "ENV VIRTUAL_ENV=/app/.venv"}
-		s.buildIn(dir, venv, "poetry install --no-root")
+		s.buildIn(dir, venv, poetryInstall(dir))
 	case program == "uv" || isProject:
 		s.tools = []string{"RUN pip install --no-cache-dir uv", "ENV UV_PROJECT_ENVIRONMENT=/app/.venv UV_NO_SYNC=1"}
 		if has(dir, "pyproject.toml") {
@@ -75,6 +75,14 @@ var (
 	// pythonLimit matches the first minor version that a manifest does not allow, unless that is still to come.
 	pythonLimit = regexp.MustCompile(`python *= *"[^"]*< *3\.(9|1[0-4])\b`)
 )
+
+// poetryInstall installs the project itself only for its scripts, because that fails for one that is no package.
+func poetryInstall(dir string) string {
+	if strings.Contains(textOf(dir, "pyproject.toml"), ".scripts]") {
+		return "poetry install"
+	}
+	return "poetry install --no-root"
+}
 
 // pythonVersion returns the version that a project asks for, or "". Pinned packages often have no wheel for a later one.
 func pythonVersion(app App, dir string) string {

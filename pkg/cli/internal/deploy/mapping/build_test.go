@@ -118,6 +118,9 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		"a project that the command names": {
 			repository{apps: []string{"{appID: api, appDirPath: ., command: [dotnet, run, --project, api]}"}, files: texts{"api/Dockerfile": finished}}, "shop-api: api/Dockerfile []", "",
 		},
+		"a directory that the command names": {
+			repository{apps: []string{"{appID: api, appDirPath: ., command: [poetry, -C, api, run, a]}"}, files: texts{"api/Dockerfile": finished}}, "shop-api: api/Dockerfile []", "",
+		},
 		"values": {
 			repository{files: texts{"docker/prod": finished}, api: projectchart.App{Dockerfile: "docker/prod", Context: "api", Target: "build", BuildArgs: texts{"A": "1"}}},
 			"shop-api: docker/prod (with the context api, the stage build, the arguments A) [npm run dev]", "",

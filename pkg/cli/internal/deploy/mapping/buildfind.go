@@ -109,7 +109,7 @@ func namedDir(app runfile.App) string {
 }
 
 // projectOptions are followed by the place of the code.
-var projectOptions = []string{"--project", "--prefix", "-jar", "-u"}
+var projectOptions = []string{"--project", "--prefix", "--directory", "--cwd", "-C", "-jar", "-u"}
 
 // topOf returns the highest directory that may have an app's Dockerfile: the nearest that has the app and the run file.
 func (p *Project) topOf(app runfile.App) string {
