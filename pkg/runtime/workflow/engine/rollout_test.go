@@ -62,7 +62,7 @@ func TestAWaitForAMisspelledWorkflowEnds(t *testing.T) {
 		require.NoError(t, env.create("v", "i"))
 		began := time.Now()
 		_, err := env.engine().WaitEnded(t.Context(), "i")
-		assert.Equal(t, codes.FailedPrecondition, status.Code(err))
+		assert.Equal(t, codes.InvalidArgument, status.Code(err))
 		assert.ErrorContains(t, err, "the workflow v is not registered")
 		assert.Equal(t, 20*time.Second, time.Since(began).Round(time.Second))
 		assert.Equal(t, "STALLED", env.status("i", 0))

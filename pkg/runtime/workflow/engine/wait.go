@@ -108,7 +108,7 @@ func (e *Engine) WaitStarted(ctx context.Context, id string) (*protos.WorkflowSt
 
 // WaitEnded is Get, once the instance has ended. Like WaitStarted, it outlasts moves of the instance and times without
 // an owner. It fails with NotFound if the instance is purged, or does not exist within 10 seconds, and with
-// FailedPrecondition after registrationTimeout.
+// InvalidArgument after registrationTimeout.
 func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowState, error) {
 	return e.wait(ctx, id, untilEnded)
 }
@@ -252,7 +252,8 @@ func (w *registrationWait) parkOrRefuse(in *instance) error {
 		return errParked
 	}
 	difference, _ := workflowhistory.MismatchOf(stall)
-	return refuse(codes.FailedPrecondition, "the instance %[1]s is stalled, because %[2]s. It runs once a worker registers that name; "+
+	// The Python SDK takes FailedPrecondition for a restart of the sidecar, and waits again.
+	return refuse(codes.InvalidArgument, "the instance %[1]s is stalled, because %[2]s. It runs once a worker registers that name; "+
 		"to end it instead, run `dapr workflow terminate %[1]s`", in.id, difference)
 }
 
