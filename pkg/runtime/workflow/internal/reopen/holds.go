@@ -16,7 +16,7 @@ const (
 	// maxTurnReplays limits the replays with which one turn searches the held activities. It finds one among 10,000.
 	maxTurnReplays = 64
 	// replaysPerTest is the most that probe.waitsFor takes.
-	replaysPerTest = 3
+	replaysPerTest = 5
 )
 
 // holdFailed sets held for the failed calls, and returns the probe without the failures that the retry removes.
@@ -101,7 +101,7 @@ func (p *probe) checkPause(c call) error {
 }
 
 // Awaited returns the IDs of the held activities for which the code of a running instance waits, once it has the events of
-// its inbox. The error is that of Instance.Replay. It takes at most six replays if the code waits for none.
+// its inbox. The error is that of Instance.Replay. It takes at most six replays if the code waits for none, and ten in JavaScript.
 func Awaited(in Instance) ([]int32, error) {
 	if !in.Attempts.HasPostponed() {
 		return nil, nil

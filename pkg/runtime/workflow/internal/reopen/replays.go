@@ -3,9 +3,12 @@ package reopen
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
@@ -88,6 +91,7 @@ func (t *timeline) replay(past, events []*event) (*protos.WorkflowResponse, erro
 
 // outcome is what the code does in a turn.
 type outcome struct {
+	response *protos.WorkflowResponse
 	// actions is 0 if the code only waits.
 	actions replay.Digest
 	// steps counts its actions, apart from the blindPauses.
@@ -112,6 +116,7 @@ func (t *timeline) try(history []*event, inbox ...[]*event) (o outcome, _ error)
 		}
 	}
 	response, err := t.replay(history, events)
+	o.response = response
 	o.actions = o.actions.Add(response)
 	for _, a := range response.GetActions() {
 		if isBlindPause(a.GetCreateTimer()) {
@@ -141,11 +146,32 @@ func (t *timeline) dueTimers() (fired []*event) {
 	for _, at := range t.steps.Timers() {
 		timer := t.events[at]
 		if due := timer.GetTimerCreated().GetFireAt(); !t.WithoutDueTimers && !due.AsTime().After(t.Now) && !t.isPause(timer) {
-			fired = append(fired, &event{EventId: -1, Timestamp: timestamppb.New(t.Now),
-				EventType: &protos.HistoryEvent_TimerFired{TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: due}}})
+			fired = append(fired, t.firingOf(timer))
 		}
 	}
 	return fired
+}
+
+func (t *timeline) firingOf(timer *event) *event {
+	fired := &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()}
+	return &event{EventId: -1, Timestamp: timestamppb.New(t.Now), EventType: &protos.HistoryEvent_TimerFired{TimerFired: fired}}
+}
+
+// afterTurn returns a history with a turn that is not committed, but without the end of the execution. It leaves out a step
+// that cannot be recorded, as the commit would fail the instance anyway.
+func afterTurn(history, inbox []*event, response *protos.WorkflowResponse, now time.Time) []*event {
+	turn := &protos.WorkflowRequest{PastEvents: history, NewEvents: slices.Concat([]*event{turnAt(now)}, inbox)}
+	history, _ = replay.Again(turn, response)
+	byID := func(a, b *protos.WorkflowAction) int { return cmp.Compare(a.GetId(), b.GetId()) }
+	for _, a := range slices.SortedFunc(slices.Values(response.GetActions()), byID) {
+		if a.GetCompleteWorkflow() != nil {
+			continue
+		}
+		state := &protos.WorkflowRuntimeState{StartEvent: new(protos.ExecutionStartedEvent)}
+		_, _ = runtimestate.NewApplier("", "").Actions(state, nil, []*protos.WorkflowAction{proto.CloneOf(a)}, nil, nil)
+		history = append(history, state.GetNewEvents()...)
+	}
+	return history
 }
 
 // askCode sets held. It refuses if the code fails again, or does not wait for the steps that run again.

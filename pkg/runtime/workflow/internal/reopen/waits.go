@@ -66,8 +66,18 @@ func (t *timeline) failuresOf(calls ...call) (all []*event) {
 	return all
 }
 
-// waitsFor reports whether the code reacts to the failures of some calls, alone or as the last ones of a fan-out.
+// waitsFor reports whether the code shows a wait for one of some calls, or may be hiding one.
 func (p *probe) waitsFor(calls ...call) (bool, error) {
+	shows, err := p.showsWait(calls)
+	if err != nil || shows || p.idle.ends || !p.mayHideWait(calls) {
+		return shows, err
+	}
+	isElsewhere, err := p.waitsElsewhere(calls)
+	return !isElsewhere, err
+}
+
+// showsWait reports whether the code reacts to the failures of some calls, alone or as the last ones of a fan-out.
+func (p *probe) showsWait(calls []call) (bool, error) {
 	if p.idle.ends {
 		return false, nil
 	}
@@ -82,12 +92,16 @@ func (p *probe) waitsFor(calls ...call) (bool, error) {
 		}
 		p.allFailed = &all
 	}
-	isTested := make(map[*event]bool, len(calls))
-	for _, c := range calls {
-		isTested[c.Begun] = true
-	}
-	others, err := p.failing(slices.DeleteFunc(slices.Clone(p.calls), func(c call) bool { return isTested[c.Begun] })...)
+	others, err := p.failing(withoutCalls(p.calls, calls)...)
 	return p.reacts(others, *p.allFailed, calls), err
+}
+
+func withoutCalls(all, removed []call) []call {
+	isRemoved := make(map[*event]bool, len(removed))
+	for _, c := range removed {
+		isRemoved[c.Begun] = true
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(c call) bool { return isRemoved[c.Begun] })
 }
 
 // reacts compares the outcomes without and with the failures of some calls. If the instance has an error, only the end
@@ -131,7 +145,12 @@ func (p *probe) hasWaitedFor(calls []call, counts func(input *event) bool) (bool
 		if err != nil {
 			return false, err
 		}
-		if waits, err := before.waitsFor(before.begun(calls)...); err != nil || waits {
+		begun := before.begun(calls)
+		waits, err := before.showsWait(begun)
+		if err == nil && !waits && p.mayHideWait(calls) {
+			waits, err = before.silences(begun, events[at])
+		}
+		if err != nil || waits {
 			return waits, err
 		}
 	}
