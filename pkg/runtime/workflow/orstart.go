@@ -116,7 +116,7 @@ func (b *Block) replay(ctx context.Context, req *protos.WorkflowRequest) (*proto
 			return res, nil
 		}
 	}
-	return b.pool.Replay(ctx, req)
+	return b.pool.Replay(ctx, b.matcher.InOrder(req))
 }
 
 // recordsWaits repeats its last result while no worker is connected, because a worker may leave right after its response.

@@ -62,9 +62,9 @@ type Change struct {
 // input is no mismatch here: Add only collects the recorded and the new inputs, which Changes, Moved and Lost analyze.
 func (c *Comparison) Add(point Checkpoint, response *protos.WorkflowResponse) *Mismatch {
 	if c.history == nil {
-		c.history = point.history
 		c.copied = point.history.copiedPart()
 	}
+	c.history = point.history // An Order may have renumbered it since the last checkpoint.
 	c.lastAdded = len(c.changed)
 	return point.compare(response, func(at int, a *protos.WorkflowAction) {
 		e := c.history[at]

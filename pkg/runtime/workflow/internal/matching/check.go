@@ -31,26 +31,40 @@ type response struct {
 	worker uint64
 }
 
+// fit says how the code of a worker differs from a history that it fits.
+type fit struct {
+	// lost has the inputs that the worker's next turns must not give to other steps.
+	lost  replay.Lost
+	order replay.Order
+}
+
 // check returns an *Error if the code that has given a response does not fit the history. last is the last turn of the
-// history, or zero. It returns the inputs that the worker's next turns must not give to other steps.
-func (m *Matcher) check(ctx context.Context, a response, last checkedTurn) (lost replay.Lost, err error) {
+// history, or zero. It returns the response to commit, which is a new one if the worker has reordered a fan-out.
+func (m *Matcher) check(ctx context.Context, a response, last checkedTurn) (_ *protos.WorkflowResponse, f fit, err error) {
 	if mismatch := missingWorkflow(a.req, a.res); mismatch != nil {
-		return lost, &Error{*mismatch}
+		return nil, f, &Error{*mismatch}
 	}
-	if lost = last.lost; a.worker != last.worker {
-		if lost, err = m.compare(ctx, a); err != nil {
-			return lost, err
+	if f = last.fit; a.worker != last.worker {
+		if f, err = m.compare(ctx, a); err != nil {
+			return nil, f, err
 		}
 	}
-	if mismatch := lost.Find(a.res); mismatch != nil {
-		return lost, &Error{*mismatch}
+	if !f.order.IsZero() {
+		a.req = f.order.Request(a.req)
+		if a.res, err = m.replay(ctx, a, a.req.GetPastEvents(), a.req.GetNewEvents()); err != nil {
+			return nil, f, err
+		}
+		f.order.Restore(a.res)
+	}
+	if mismatch := f.lost.Find(a.res); mismatch != nil {
+		return nil, f, &Error{*mismatch}
 	}
 	err = m.checkResponse(ctx, a)
 	if e, ok := errors.AsType[*Error](err); ok && (e.Cause == replay.StepChanged || e.Cause == replay.Throws) {
 		// This worker has fitted the history before.
 		err = &Error{replay.Mismatch{Cause: replay.NotDeterministic, Workflow: e.Workflow, Detail: e.String()}}
 	}
-	return lost, err
+	return a.res, f, err
 }
 
 // missingWorkflow returns a mismatch if a response says that the worker has not registered the workflow. A new instance
@@ -86,7 +100,7 @@ func (m *Matcher) checkResponse(ctx context.Context, a response) error {
 }
 
 // compare lets a worker replay the recorded turns, and compares their steps and inputs.
-func (m *Matcher) compare(ctx context.Context, a response) (replay.Lost, error) {
+func (m *Matcher) compare(ctx context.Context, a response) (f fit, _ error) {
 	all := replay.Checkpoints(a.req.GetPastEvents())
 	from := max(len(all)-1, 0)
 	for replayed := 0; from > 0; from-- {
@@ -95,33 +109,62 @@ func (m *Matcher) compare(ctx context.Context, a response) (replay.Lost, error) 
 		}
 	}
 	var comparison replay.Comparison
-	for _, c := range all[from:] {
-		if err := m.replayInto(ctx, a, c, comparison.Add); err != nil {
-			return replay.Lost{}, err
+	for i := from; i < len(all); i++ {
+		res, err := m.replay(ctx, a, all[i].Past, all[i].New)
+		if err != nil {
+			return fit{}, err
 		}
-		if !comparison.WantsRepeats() {
-			continue
+		order, err := m.steadyOrder(ctx, a, all[i], res)
+		if err != nil {
+			return fit{}, err
 		}
-		for range repeats {
-			if err := m.replayInto(ctx, a, c, comparison.AddRepeat); err != nil {
-				return replay.Lost{}, err
-			}
+		if !order.IsZero() {
+			f.order = f.order.With(order)
+			all = replay.Checkpoints(f.order.Events(a.req.GetPastEvents()))
+		}
+		if mismatch := comparison.Add(all[i], res); mismatch != nil {
+			return fit{}, &Error{*mismatch}
+		}
+		if err := m.addRepeats(ctx, a, all[i], &comparison); err != nil {
+			return fit{}, err
 		}
 	}
 	if mismatch := comparison.Moved(); mismatch != nil {
-		return replay.Lost{}, &Error{*mismatch}
+		return fit{}, &Error{*mismatch}
 	}
-	return comparison.Lost(), nil
+	f.lost = comparison.Lost()
+	return f, nil
 }
 
-// replayInto lets the worker of a response replay a checkpoint, and passes the result to add.
-func (m *Matcher) replayInto(ctx context.Context, a response, c replay.Checkpoint, add func(replay.Checkpoint, *protos.WorkflowResponse) *replay.Mismatch) error {
-	res, err := m.replay(ctx, a, c.Past, c.New)
-	if err != nil {
-		return err
+// steadyOrder returns the order of a response to a checkpoint, or zero unless the worker always responds in that order.
+// Random inputs can look like another order by chance.
+func (m *Matcher) steadyOrder(ctx context.Context, a response, c replay.Checkpoint, first *protos.WorkflowResponse) (replay.Order, error) {
+	order := replay.OrderOf(c, first)
+	if order.IsZero() {
+		return order, nil
 	}
-	if mismatch := add(c, res); mismatch != nil {
-		return &Error{*mismatch}
+	for range repeats {
+		res, err := m.replay(ctx, a, c.Past, c.New)
+		if err != nil || !order.Equal(replay.OrderOf(c, res)) {
+			return replay.Order{}, err
+		}
+	}
+	return order, nil
+}
+
+// addRepeats lets the worker of a response replay a checkpoint again, if the comparison wants that.
+func (m *Matcher) addRepeats(ctx context.Context, a response, c replay.Checkpoint, comparison *replay.Comparison) error {
+	if !comparison.WantsRepeats() {
+		return nil
+	}
+	for range repeats {
+		res, err := m.replay(ctx, a, c.Past, c.New)
+		if err != nil {
+			return err
+		}
+		if mismatch := comparison.AddRepeat(c, res); mismatch != nil {
+			return &Error{*mismatch}
+		}
 	}
 	return nil
 }

@@ -107,12 +107,12 @@ func (m *Matcher) runHere(ctx context.Context, req *protos.WorkflowRequest) (*pr
 	var tried []uint64
 	for next := last.worker; ; {
 		res, worker, err := m.o.Workers.RunWorkflowOn(ctx, req, next, len(tried) > 0)
-		var lost replay.Lost
+		var f fit
 		if err == nil {
-			lost, err = m.check(ctx, response{req, res, worker}, last)
+			res, f, err = m.check(ctx, response{req, res, worker}, last)
 		}
 		if err == nil {
-			m.remember(response{req, res, worker}, lost)
+			m.remember(response{req, res, worker}, f)
 			return res, nil
 		}
 		if !errors.As(err, new(*Error)) {
@@ -135,16 +135,26 @@ type checkedTurn struct {
 	// at is the index of its WorkflowStarted, once it is committed, and nanos the time of that.
 	at    int
 	nanos int64
-	lost  replay.Lost
+	fit   fit
 }
 
-func (m *Matcher) remember(a response, lost replay.Lost) {
+func (m *Matcher) remember(a response, f fit) {
 	if ends(a.res) {
 		m.checked.Remove(a.req.GetInstanceId())
 		return
 	}
 	began := a.req.GetNewEvents()[0].GetTimestamp().AsTime()
-	m.checked.Add(a.req.GetInstanceId(), checkedTurn{a.worker, len(a.req.GetPastEvents()), began.UnixNano(), lost})
+	m.checked.Add(a.req.GetInstanceId(), checkedTurn{a.worker, len(a.req.GetPastEvents()), began.UnixNano(), f})
+}
+
+// InOrder returns the request of a replay with the numbers that the activities had in the instance's last turn on this sidecar.
+func (m *Matcher) InOrder(req *protos.WorkflowRequest) *protos.WorkflowRequest {
+	value, _ := m.checked.Get(req.GetInstanceId())
+	last, ok := value.(checkedTurn)
+	if !ok || last.fit.order.IsZero() || !slices.Contains(m.o.Workers.Responsive(), last.worker) {
+		return req
+	}
+	return last.fit.order.Request(req)
 }
 
 // lastTurn returns the last turn of the history, or zero unless a worker of this sidecar has run it.
