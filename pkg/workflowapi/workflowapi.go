@@ -180,6 +180,8 @@ type Explanation struct {
 	RetryRefused string `json:"retryRefused,omitempty"`
 	// StillHeld has the names of the activities that a retry still held when the instance ended, each name once.
 	StillHeld []string `json:"stillHeld,omitempty"`
+	// HasUnawaited says that a completed instance still has activities to run.
+	HasUnawaited bool `json:"hasUnawaited,omitempty"`
 	// Retries has the latest retries of the current execution, the oldest first, and MoreRetries counts the earlier ones.
 	Retries     []EarlierRetry `json:"retries,omitempty"`
 	MoreRetries int            `json:"moreRetries,omitempty"`

@@ -156,6 +156,10 @@ func (a *App) apply(ctx context.Context, c Change, id string) Result {
 		return Result{ID: id, Err: endedError{fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}}
 	case c.takesFailed() && i.Status == "FAILED":
 		return a.sendAndJudge(ctx, c, i)
+	case c.Action == workflowapi.Terminate && a.hasUnawaited(ctx, i):
+		r := a.send(ctx, c, id)
+		r.Hint = "A completed instance keeps its status, but its queued activities are dropped."
+		return r
 	}
 	return Result{ID: id, Skipped: "it is " + i.Status, Hint: c.hint(i)}
 }

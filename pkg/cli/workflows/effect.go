@@ -36,6 +36,16 @@ func (a *App) sendAndJudge(ctx context.Context, c Change, i workflowapi.Instance
 	return r
 }
 
+// hasUnawaited reports whether an instance has completed, and still has activities to run.
+func (a *App) hasUnawaited(ctx context.Context, i workflowapi.Instance) bool {
+	if i.Status != "COMPLETED" {
+		return false
+	}
+	var e workflowapi.Explanation
+	err := a.call(ctx, http.MethodGet, i.ID, workflowapi.ExplainPart, nil, &e)
+	return err == nil && e.HasUnawaited
+}
+
 func (c Change) mayBeFutile(i workflowapi.Instance) bool {
 	switch c.Action {
 	case workflowapi.Suspend, workflowapi.Resume:

@@ -79,6 +79,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	e.StackTrace = failures.StackTraceOf(summary.Stall.GetExecutionStalled())
 	e.FailedSteps = facts.HiddenFailures()
 	e.StillHeld = facts.StillHeld()
+	e.HasUnawaited = summary.Working && facts.CompletedWithOpenActivity()
 	e.Retries, e.MoreRetries = facts.EarlierRetries()
 	if facts.HasError() {
 		b.tryRetry(ctx, &facts, summary, instance)

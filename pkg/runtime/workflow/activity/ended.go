@@ -10,7 +10,7 @@ import (
 )
 
 // A workflow may leave an activity unawaited on purpose. That runs on a quiet day, and so it does when it has to wait for a
-// slot. Only a failure drops it.
+// slot. Only a failure, a termination or a purge drops it.
 
 // maxLeftBehind limits the tasks of an instance that goes on with another execution. An endless loop of continue-as-new could
 // otherwise add tasks faster than a rate lets them run.
@@ -19,12 +19,17 @@ const maxLeftBehind = 10_000
 // heldBackAfter is how long after a failure a task may still be on its way to a worker, as one that the failing turn has begun.
 const heldBackAfter = 5 * patience
 
+// purgeGrace lets a client purge an instance as soon as it has completed, although an unawaited task has yet to find a worker.
+const purgeGrace = 30 * time.Second
+
 // Ending describes the end of some executions of an instance.
 type Ending struct {
 	// Includes reports whether an execution has ended. It must not block.
 	Includes func(executionID string) bool
 	// Failed drops the activities that wait, or that would be repeated. Otherwise they go on.
 	Failed bool
+	// Purged does the same after purgeGrace, also to the activities of an earlier Ending.
+	Purged bool
 	// Continued says that the instance goes on with another execution, so that maxLeftBehind applies.
 	Continued bool
 	// Dropped gets the numbers of activities that will have no result, on a goroutine of its own. It may be nil.
@@ -52,7 +57,9 @@ func (d *dispatcher) end(instanceID string, e Ending) {
 	}
 	end := &ending{Ending: e}
 	for _, s := range g.starts {
-		if s.end == nil && e.Includes(s.executionID) {
+		goesOn := s.end != nil && !s.end.Failed && s.end.drained == nil
+		mayEnd := s.end == nil || goesOn && e.Purged
+		if mayEnd && e.Includes(s.executionID) {
 			s.end = end
 		}
 	}
@@ -63,6 +70,22 @@ func (d *dispatcher) end(instanceID string, e Ending) {
 	})
 	if e.Failed && g.running > 0 {
 		time.AfterFunc(heldBackAfter, func() { d.withdrawFailed(g, end) })
+	}
+	if e.Purged {
+		time.AfterFunc(purgeGrace, func() {
+			d.dropPurged(g, end)
+			d.withdrawFailed(g, end)
+		})
+	}
+}
+
+// dropPurged drops the waiting tasks of a purged instance.
+func (d *dispatcher) dropPurged(g *group, end *ending) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	end.Failed = true
+	if d.instances[g.id] == g {
+		d.dropWaiting(g, func(s *start) bool { return s.end == end })
 	}
 }
 
@@ -120,7 +143,7 @@ func (d *dispatcher) reportDropped(starts ...*start) {
 	if !end.logged {
 		end.logged = true
 		level := slog.LevelInfo
-		why := "queued activities are dropped, because their workflow has failed or was terminated"
+		why := "queued activities are dropped, because their workflow has failed, or was terminated or purged"
 		if end.Continued {
 			level = slog.LevelWarn
 			why = "queued activities are dropped, because too many wait after continue-as-new; await them, or raise their limit"

@@ -149,6 +149,9 @@ func terminationOf(r *request, expected expectation, start, stop *event) func(*i
 		if err := in.admitSignal(r, expected, stop); err != nil {
 			return err
 		}
+		if err := in.terminateUnawaited(); err != nil {
+			return err
+		}
 		if !termination.GetRecurse() || d.index.Ended == nil || d.failedAsTampered() {
 			return nil
 		}

@@ -299,8 +299,9 @@ func (o *outbox) reset() {
 		o.cancel(key)
 	}
 	if o.data.index.Ended == nil || o.data.index.Terminated != nil {
-		// After a regular end, endActivities has decided which unawaited activities still run.
 		o.engine.opts.Activities.Cancel(o.id)
+	} else {
+		o.dropQueued()
 	}
 	clear(o.activities)
 }

@@ -168,6 +168,18 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	return waits[:kept], len(waits) - kept
 }
 
+// CompletedWithOpenActivity reports whether the instance has completed without the result of some activity.
+func (f *Facts) CompletedWithOpenActivity() bool {
+	if workflowhistory.ProgressOf(f.History).Status(nil) != protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED {
+		return false
+	}
+	var all workflowhistory.Steps
+	for _, e := range f.History {
+		all.Add(e)
+	}
+	return slices.ContainsFunc(all.Open(), func(at int) bool { return f.History[at].GetTaskScheduled() != nil })
+}
+
 // openSteps returns the events that have begun the open steps, and those of the timeouts that will fire although their
 // waits seem to be over.
 func (f *Facts) openSteps() (open, timeouts []*event) {

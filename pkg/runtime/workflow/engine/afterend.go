@@ -1,0 +1,38 @@
+package engine
+
+import (
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
+)
+
+// A completed instance goes on with the activities that it has not awaited. A termination or a purge drops those that no
+// worker has, and retention waits for them.
+
+// hasUnawaited reports whether a completed instance has unfinished activities, of any of its executions.
+func (in *instance) hasUnawaited() bool {
+	return in.data.phase() == owed.Completed && len(in.engine.opts.Activities.Unfinished(in.id)) > 0
+}
+
+// terminateUnawaited drops the activities of a completed instance. The commit keeps the next owner from sending them again.
+func (in *instance) terminateUnawaited() error {
+	if !in.hasUnawaited() {
+		return nil
+	}
+	d := in.data
+	for _, at := range d.owed().Pending(owed.Activity) {
+		id := d.rec.History[at].GetEventId()
+		d.planAttempt(id, d.attempts[id].End())
+	}
+	if err := in.committer.commit(change{}); err != nil {
+		return err
+	}
+	in.outbox.stopActivities()
+	return nil
+}
+
+// dropQueued gives up the queued activities of all executions of a purged instance, unless a worker takes them soon.
+func (o *outbox) dropQueued() {
+	if queues, ok := o.engine.opts.Activities.(activityQueues); ok {
+		queues.End(o.id, activity.Ending{Includes: func(string) bool { return true }, Purged: true})
+	}
+}
