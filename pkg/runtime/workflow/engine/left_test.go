@@ -171,3 +171,59 @@ func TestABatchThatARetryHoldsStartsInOneTurn(t *testing.T) {
 		assert.Less(t, env.turns.Load()-before, int64(size/2))
 	})
 }
+
+func TestARetryPolicyBeginsNoAttemptAfterADeadline(t *testing.T) {
+	for answer, runs := range map[string]int{`"cancel"`: 0, `"wait"`: 1} {
+		withCode(t, func(c *dotnet.Context) error {
+			payment := c.CallWithPythonRetries("charge", `"charge"`, 10, time.Hour)
+			if c.WhenAny(payment, c.CreateTimer(time.Minute)) == payment {
+				return nil
+			}
+			if err := c.WhenAll(c.CallActivity("cancel", "")); err != nil {
+				return err
+			}
+			if answer, _ := c.Await(c.Wait("go")); answer == `"wait"` {
+				return c.WhenAll(payment)
+			}
+			return nil
+		}, func(t *testing.T, env *environment) {
+			assert.Zero(t, env.chargesAfterOutage())
+			require.NoError(t, env.raise("i", "go", answer))
+			assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+			assert.Equal(t, 1+runs, env.runsOf("charge"))
+		})
+	}
+}
+
+func TestARetryPolicyGoesOnUnlessTheCodeHasLeftItsCall(t *testing.T) {
+	for name, isAwaited := range map[string]bool{"after a warning": true, "in the background": false} {
+		withCode(t, func(c *dotnet.Context) error {
+			payment := c.CallWithPythonRetries("charge", `"charge"`, 10, time.Hour)
+			race := []*dotnet.Task{c.CreateTimer(time.Minute)}
+			if isAwaited {
+				race = append(race, payment)
+			}
+			if c.WhenAny(race...) == payment {
+				return nil
+			}
+			c.WhenAny(c.CallActivity("warn", ""))
+			if isAwaited {
+				return c.WhenAll(payment)
+			}
+			return c.WhenAll(c.Wait("go"))
+		}, func(t *testing.T, env *environment) {
+			assert.Equal(t, 1, env.chargesAfterOutage(), name)
+		})
+	}
+}
+
+// chargesAfterOutage starts "w", fails its charge for two minutes without activityRetries, and counts the later runs of that charge.
+func (env *environment) chargesAfterOutage() int {
+	env.t.Helper()
+	env.outage.failure.Store(&protos.TaskFailureDetails{ErrorMessage: "outage"})
+	require.NoError(env.t, env.create("w", "i"))
+	time.Sleep(2 * time.Minute)
+	env.outage.end()
+	time.Sleep(3 * time.Hour)
+	return env.runsOf("charge") - 1
+}

@@ -156,7 +156,7 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		if err == nil && len(t.continued) == 0 && attempts.HasHeld() {
 			read, err = r.engine.findRead(t.ctx, t.request, response, attempts, awaited)
 		}
-		if err == nil && len(inFlight) > 0 {
+		if err == nil && len(t.continued) == 0 {
 			left, err = r.engine.findLeft(t.ctx, t.request, response, inFlight)
 		}
 		r.mailbox.post(func() {

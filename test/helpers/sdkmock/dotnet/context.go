@@ -1,6 +1,7 @@
 package dotnet
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,11 +74,23 @@ func (c *Context) CallActivity(name, input string) *Task {
 
 // CallWithRetries begins an activity with a retry policy. Each pause names the first attempt.
 func (c *Context) CallWithRetries(name, input string, attempts int, pause time.Duration) *Task {
+	return c.callWithRetries(name, input, attempts, pause, func(error) bool { return true })
+}
+
+// CallWithPythonRetries is CallWithRetries with the policy of the Python SDK, which retries no NonRetryableError.
+func (c *Context) CallWithPythonRetries(name, input string, attempts int, pause time.Duration) *Task {
+	return c.callWithRetries(name, input, attempts, pause, func(err error) bool {
+		e, ok := errors.AsType[*Exception](err)
+		return !ok || e.causeType != "NonRetryableError"
+	})
+}
+
+func (c *Context) callWithRetries(name, input string, attempts int, pause time.Duration, isRetried func(error) bool) *Task {
 	origin := &protos.CreateTimerAction_ActivityRetry{ActivityRetry: &protos.TimerOriginActivityRetry{TaskExecutionId: c.guid(c.steps, name)}}
 	return c.Async(func() (string, error) {
 		for attempt := 1; ; attempt++ {
 			result, err := c.Await(c.CallActivity(name, input))
-			if err == nil || attempt >= attempts {
+			if err == nil || attempt >= attempts || !isRetried(err) {
 				return result, err
 			}
 			_, _ = c.Await(c.timer(pause, &protos.CreateTimerAction{Origin: origin}))
@@ -94,7 +107,7 @@ func (c *Context) CallChild(name, id, input string) *Task {
 	return c.Async(func() (string, error) {
 		result, err := c.Await(c.begin(&protos.WorkflowAction{WorkflowActionType: &protos.WorkflowAction_CreateChildWorkflow{CreateChildWorkflow: call}}))
 		if err != nil {
-			return "", taskFailed("Child workflow '" + name + "' failed")
+			return "", taskFailed("Child workflow '"+name+"' failed", "")
 		}
 		return result, nil
 	})
@@ -127,7 +140,7 @@ func (c *Context) Wait(name string) *Task {
 
 // WaitWithin begins a wait with a timer, even if the event is buffered. A negative timeout never ends, and zero always fails.
 func (c *Context) WaitWithin(name string, timeout time.Duration) *Task {
-	canceled := &Exception{"System.Threading.Tasks.TaskCanceledException", "A task was canceled."}
+	canceled := &Exception{Type: "System.Threading.Tasks.TaskCanceledException", Message: "A task was canceled."}
 	if timeout == 0 {
 		return &Task{done: true, err: canceled}
 	}

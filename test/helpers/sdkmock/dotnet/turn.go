@@ -25,7 +25,11 @@ type Workflow func(c *Context, input string) (output string, err error)
 type Workflows map[string]Workflow
 
 // Exception is an error with the name of a class. Any other error is a System.Exception.
-type Exception struct{ Type, Message string }
+type Exception struct {
+	Type, Message string
+	// causeType is the error type of a failed activity.
+	causeType string
+}
 
 func (e *Exception) Error() string { return e.Message }
 
@@ -65,7 +69,7 @@ func (all Workflows) replay(req *protos.WorkflowRequest, events []*protos.Histor
 		if code := all[started.GetName()]; code != nil {
 			return code(c, started.GetInput().GetValue())
 		}
-		return "", &Exception{"WorkflowNotFound", fmt.Sprintf("Workflow '%s' is not registered in this app.", started.GetName())}
+		return "", &Exception{Type: "WorkflowNotFound", Message: fmt.Sprintf("Workflow '%s' is not registered in this app.", started.GetName())}
 	})
 	for _, e := range events {
 		c.apply(e)
@@ -99,14 +103,15 @@ func (c *Context) apply(e *protos.HistoryEvent) {
 	case e.GetEventRaised() != nil:
 		c.raise(e)
 	case e.GetTaskFailed() != nil, e.GetChildWorkflowInstanceFailed() != nil:
-		c.resultOf(step).finish("", taskFailed("Task failed: "+e.GetTaskFailed().GetFailureDetails().GetErrorMessage()))
+		cause := e.GetTaskFailed().GetFailureDetails()
+		c.resultOf(step).finish("", taskFailed("Task failed: "+cause.GetErrorMessage(), cause.GetErrorType()))
 	case isResult:
 		c.resultOf(step).finish(cmp.Or(e.GetTaskCompleted().GetResult(), e.GetChildWorkflowInstanceCompleted().GetResult()).GetValue(), nil)
 	}
 }
 
-func taskFailed(message string) error {
-	return &Exception{"Dapr.Workflow.WorkflowTaskFailedException", message}
+func taskFailed(message, causeType string) error {
+	return &Exception{Type: "Dapr.Workflow.WorkflowTaskFailedException", Message: message, causeType: causeType}
 }
 
 // raise gives an event to the oldest open wait, even if the code has stopped awaiting that.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 )
 
@@ -42,7 +43,11 @@ func (v Verdict) Holds(current failures.Attempts) failures.Attempts {
 // or says that the code does not fit the history. It takes no replay for an activity after which the history has not moved on.
 func Left(in Instance, ids []int32) (Verdict, error) {
 	t := newTimeline(in)
-	calls := t.openActivities(ids)
+	return t.leftIfMovedOn(t.openActivities(ids), t.progress.Ended != nil)
+}
+
+// leftIfMovedOn is Left for some calls. hasEnded says that the code is known to end on the history.
+func (t *timeline) leftIfMovedOn(calls []call, hasEnded bool) (Verdict, error) {
 	lastRival := t.lastRival()
 	calls = slices.DeleteFunc(calls, func(c call) bool { return !t.isPassed(c) && lastRival < c.beganAt })
 	if len(calls) == 0 {
@@ -52,32 +57,69 @@ func Left(in Instance, ids []int32) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
-	if p.idle.ends && len(p.inbox) == 0 {
+	if p.idle.ends && len(p.inbox) == 0 && !hasEnded {
 		return Verdict{}, errOtherCode
 	}
 	return p.left(calls)
 }
 
-// LeftInTurn is Left for a turn with a response, whose events are the inbox. Unless the turn ends the execution, it looks only
-// for the waits that its failures have ended, or the signals since the last step. It looks at all only if the code has acted.
-// So neither the successes of a fan-out nor the timers of finished races take a replay.
+// LeftInTurn is Left for a turn with a response, whose events are the inbox. It also judges the further attempts that retry
+// policies begin in that turn.
 func LeftInTurn(in Instance, response *protos.WorkflowResponse, ids []int32) (Verdict, error) {
-	var ends, beginsStep bool
+	ends := false
 	for _, a := range response.GetActions() {
 		end := a.GetCompleteWorkflow()
 		if end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED {
 			return Verdict{}, nil // A retry decides about the activities of a failed instance.
 		}
 		ends = ends || end != nil
-		beginsStep = beginsStep || a.GetCreateTimer() == nil
 	}
+	in.WithoutDueTimers = true
+	open, err := leftInFlight(in, response, ids, ends)
+	if err != nil {
+		return Verdict{}, err
+	}
+	begun, err := leftAttempts(in, response, ends)
+	return Verdict{
+		Alone:     append(open.Alone, begun.Alone...),
+		WithBatch: append(open.WithBatch, begun.WithBatch...),
+		Untested:  append(open.Untested, begun.Untested...),
+	}, err
+}
+
+// leftAttempts judges the activities with which retry policies end their pauses in a turn.
+func leftAttempts(in Instance, response *protos.WorkflowResponse, ends bool) (Verdict, error) {
+	var ids []int32
+	for _, a := range response.GetActions() {
+		if a.GetScheduleTask() != nil {
+			ids = append(ids, a.GetId())
+		}
+	}
+	hasFiring := slices.ContainsFunc(in.Inbox, func(e *event) bool { return e.GetTimerFired() != nil })
+	if len(ids) == 0 || !hasFiring || !slices.ContainsFunc(in.History, workflowhistory.IsPause) {
+		return Verdict{}, nil
+	}
+	in.History = afterTurn(in.History, in.Inbox, response, in.Now)
+	in.Inbox = nil
+	t := newTimeline(in)
+	attempts := slices.DeleteFunc(t.openActivities(ids), func(c call) bool { return c.Begun == c.first })
+	return t.leftIfMovedOn(attempts, ends)
+}
+
+// leftInFlight judges the activities of earlier turns. Unless the turn ends the execution, it looks only for the waits that its
+// failures have ended, or the signals since the last step. It looks at all only if the code has acted. So neither the successes
+// of a fan-out nor the timers of finished races take a replay.
+func leftInFlight(in Instance, response *protos.WorkflowResponse, ids []int32, ends bool) (Verdict, error) {
+	if len(ids) == 0 {
+		return Verdict{}, nil
+	}
+	beginsStep := slices.ContainsFunc(response.GetActions(), func(a *protos.WorkflowAction) bool { return a.GetCreateTimer() == nil })
 	sinceStep := afterLastStep(in.History)
 	hasSignal := slices.ContainsFunc(in.Inbox, isEventOrFiring) || slices.ContainsFunc(in.History[sinceStep:], isEventOrFiring)
 	hasRival := hasSignal || beginsStep && slices.ContainsFunc(in.Inbox, failures.Is)
 	if len(response.GetActions()) == 0 || !ends && !hasRival {
 		return Verdict{}, nil
 	}
-	in.WithoutDueTimers = true
 	t := newTimeline(in)
 	calls := t.openActivities(ids)
 	if len(calls) == 0 || !ends && t.lastRival() < sinceStep {
@@ -132,13 +174,17 @@ func (t *timeline) openActivities(ids []int32) []call {
 }
 
 // lastRival returns the position of the last signal or failure, or -1. Some SDKs record no wait for an event, so the code may
-// have gone on after it without a step.
+// have gone on after it without a step. A failure that a retry policy has handled does not count.
 func (t *timeline) lastRival() int {
 	if len(t.dueTimers()) > 0 {
 		return len(t.events)
 	}
+	lastFailure := -1
+	if len(t.failed) > 0 {
+		lastFailure = t.failed[len(t.failed)-1].endedAt
+	}
 	for at, e := range slices.Backward(t.events) {
-		if t.isSignal(e) || failures.Is(e) {
+		if t.isSignal(e) || at == lastFailure {
 			return at
 		}
 	}

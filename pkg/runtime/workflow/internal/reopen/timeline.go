@@ -51,6 +51,8 @@ type timeline struct {
 // call is an activity or a child across the attempts of a retry policy. Its Step is the last attempt or pause.
 type call struct {
 	Step
+	// first has begun the first attempt, at beganAt.
+	first            *event
 	beganAt, endedAt int
 }
 
@@ -140,10 +142,10 @@ func (t *timeline) findCalls() {
 			calls[i].endedAt = at
 		case !begins(e):
 		case isKnown:
-			calls[i] = call{Step: Step{Begun: e}, beganAt: calls[i].beganAt}
+			calls[i] = call{Step: Step{Begun: e}, first: calls[i].first, beganAt: calls[i].beganAt}
 		case of != nil:
 			indexes[of] = len(calls)
-			calls = append(calls, call{Step: Step{Begun: e}, beganAt: at})
+			calls = append(calls, call{Step: Step{Begun: e}, first: e, beganAt: at})
 			t.lastMove = at
 		default:
 			t.lastMove = at

@@ -126,7 +126,11 @@ func (p *probe) hasWaitedFor(calls []call, counts func(input *event) bool) (bool
 	events := slices.Concat(p.history, p.inbox)
 	first := slices.MinFunc(calls, func(a, b call) int { return a.beganAt - b.beganAt })
 	inputs, results := 0, make(map[string]int)
-	for at := max(slices.Index(events, first.Begun)+1, p.firstInput); at < len(events); at++ {
+	since := first.Begun
+	if p.fatal == nil {
+		since = first.first // A retry policy goes on after its call has lost a race.
+	}
+	for at := max(slices.Index(events, since)+1, p.firstInput); at < len(events); at++ {
 		_, _, isResult := dedup.Of(events[at])
 		isInput := isResult || events[at].GetEventRaised() != nil
 		if !isInput || !counts(events[at]) {
@@ -146,6 +150,9 @@ func (p *probe) hasWaitedFor(calls []call, counts func(input *event) bool) (bool
 			return false, err
 		}
 		begun := before.begun(calls)
+		if len(begun) == 0 {
+			continue
+		}
 		waits, err := before.showsWait(begun)
 		if err == nil && !waits && p.mayHideWait(calls) {
 			waits, err = before.silences(begun, events[at])
@@ -157,12 +164,20 @@ func (p *probe) hasWaitedFor(calls []call, counts func(input *event) bool) (bool
 	return false, nil
 }
 
-// begun returns those of some calls whose last attempts have begun.
-func (t *timeline) begun(calls []call) []call {
-	return slices.DeleteFunc(slices.Clone(calls), func(c call) bool {
-		_, exists := t.steps.Get(c.Begun.GetEventId())
-		return !exists
-	})
+// begun returns some later calls as they are in this timeline. It leaves out those that have not begun, or are in a pause.
+func (t *timeline) begun(calls []call) (then []call) {
+	open := make(map[*event]call, len(t.open))
+	for _, c := range t.open {
+		open[c.first] = c
+	}
+	for _, c := range calls {
+		if _, exists := t.steps.Get(c.Begun.GetEventId()); exists {
+			then = append(then, c)
+		} else if earlier := open[c.first]; earlier.isActivity() {
+			then = append(then, earlier)
+		}
+	}
+	return then
 }
 
 // probeAfter returns the probe for the first of the events, at a time when no later timer had fired.
