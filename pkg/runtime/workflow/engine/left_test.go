@@ -227,3 +227,25 @@ func (env *environment) chargesAfterOutage() int {
 	time.Sleep(3 * time.Hour)
 	return env.runsOf("charge") - 1
 }
+
+func TestTheQueuedLoserOfARaceAgainstAStepIsHeld(t *testing.T) {
+	for name, c := range map[string]struct {
+		comesBack bool
+		runs      int
+	}{"it is left": {}, "it is awaited later": {comesBack: true, runs: 1}} {
+		withCode(t, func(ctx *dotnet.Context) error {
+			charge := ctx.CallActivity("charge", `"charge"`)
+			if ctx.WhenAny(charge, ctx.CallChild("w", "credit", `"again"`)) == charge {
+				return nil
+			}
+			ctx.WhenAny(ctx.CreateTimer(time.Hour))
+			if c.comesBack {
+				return ctx.WhenAll(charge)
+			}
+			return nil
+		}, func(t *testing.T, env *environment) {
+			assert.Equal(t, c.runs, env.chargesAfterDelay("queued"), name)
+			assert.Equal(t, "COMPLETED", env.status("i", 0), name)
+		})
+	}
+}

@@ -5,9 +5,11 @@ import (
 	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
 // No attempt begins once the code has stopped waiting for its activity. A running instance follows the rule of a retry for
@@ -107,8 +109,8 @@ func leftAttempts(in Instance, response *protos.WorkflowResponse, ends bool) (Ve
 }
 
 // leftInFlight judges the activities of earlier turns. Unless the turn ends the execution, it looks only for the waits that its
-// failures have ended, or the signals since the last step. It looks at all only if the code has acted. So neither the successes
-// of a fan-out nor the timers of finished races take a replay.
+// results have ended, or the signals since the last step. It looks at all only if the code has acted. So neither the successes
+// of a plain fan-out nor the timers of finished races take a replay.
 func leftInFlight(in Instance, response *protos.WorkflowResponse, ids []int32, ends bool) (Verdict, error) {
 	if len(ids) == 0 {
 		return Verdict{}, nil
@@ -117,18 +119,53 @@ func leftInFlight(in Instance, response *protos.WorkflowResponse, ids []int32, e
 	sinceStep := afterLastStep(in.History)
 	hasSignal := slices.ContainsFunc(in.Inbox, isEventOrFiring) || slices.ContainsFunc(in.History[sinceStep:], isEventOrFiring)
 	hasRival := hasSignal || beginsStep && slices.ContainsFunc(in.Inbox, failures.Is)
-	if len(response.GetActions()) == 0 || !ends && !hasRival {
+	mayHaveWinner := len(ids) <= maxTested && slices.ContainsFunc(in.Inbox, raised.IsSuccess)
+	if len(response.GetActions()) == 0 || !ends && !hasRival && !mayHaveWinner {
 		return Verdict{}, nil
 	}
 	t := newTimeline(in)
 	calls := t.openActivities(ids)
-	if len(calls) == 0 || !ends && t.lastRival() < sinceStep {
-		return Verdict{}, nil
-	}
 	if !ends {
 		t.firstInput = sinceStep
 	}
-	return t.leftIfWaited(calls, ends)
+	switch {
+	case len(calls) == 0:
+		return Verdict{}, nil
+	case ends || hasRival && t.lastRival() >= sinceStep:
+		return t.leftIfWaited(calls, ends)
+	case mayHaveWinner:
+		return t.leftForWinner(calls)
+	}
+	return Verdict{}, nil
+}
+
+// leftForWinner judges those of some calls that have begun in one turn with a step that succeeds in the inbox. A race ends the
+// wait for all its losers, so one test tells it from a sliding window or from the branches of a fan-out.
+func (t *timeline) leftForWinner(calls []call) (Verdict, error) {
+	beside := make(map[*event]bool)
+	for _, e := range t.events[t.recorded:] {
+		if !raised.IsSuccess(e) {
+			continue
+		}
+		_, id, _ := dedup.Of(e)
+		if winner, ok := t.steps.Get(id); ok && winner.At >= 0 && !beside[t.events[winner.At]] {
+			for _, other := range t.turnAround(winner.At) {
+				beside[other] = true
+			}
+		}
+	}
+	calls = slices.DeleteFunc(calls, func(c call) bool { return !beside[c.first] })
+	if len(calls) == 0 {
+		return Verdict{}, nil
+	}
+	p, err := t.probeRunning()
+	if err != nil {
+		return Verdict{}, err
+	}
+	if waits, err := p.waitsFor(calls...); err != nil || waits {
+		return Verdict{}, err
+	}
+	return t.leftIfWaited(calls, false)
 }
 
 func isEventOrFiring(e *event) bool { return e.GetEventRaised() != nil || e.GetTimerFired() != nil }
