@@ -79,8 +79,7 @@ func (o *outbox) dropLeft(left reopen.Verdict, execution string, generation uint
 // endPauses begins some attempts whose pauses are over, or holds them. It may change due.
 func (in *instance) endPauses(due failures.Attempts) error {
 	d, now := in.data, in.engine.opts.Clock.Now()
-	instance := reopen.Instance{History: d.rec.History, Inbox: d.waiting(), Attempts: d.attempts, Now: now, Replay: in.replayer(in.ctx)}
-	left, err := reopen.Left(instance, slices.Collect(maps.Keys(due)))
+	left, err := in.findLeftNow(slices.Collect(maps.Keys(due)))
 	if err != nil && !permanent.FromWorker(err) {
 		in.engine.opts.Log.Debug("an attempt waits until a worker can replay its workflow", "instance", in.id, "error", err)
 		for id, a := range due {
@@ -94,6 +93,42 @@ func (in *instance) endPauses(due failures.Attempts) error {
 	}
 	// If timers or untested attempts are due too, the alarm of this commit fires at once.
 	return in.committer.commit(change{sent: due})
+}
+
+// resendWanted is outbox.resend, but returns holds for the activities that the code has left, or leaves once its due timers
+// fire. The caller must commit those. If no worker can tell, it sends all, and the next turn holds those that are still queued.
+func (in *instance) resendWanted() (held failures.Attempts) {
+	d, o := in.data, in.outbox
+	var unsent []int32
+	for _, key := range o.openActivities() {
+		// An activity that was started after a hold may be the operator's decision, with "retry --start".
+		a, hasEntry := d.attempts[key.id]
+		wasReleased := hasEntry && a.Exempt == a.Failed
+		if !o.activities[key] && !wasReleased {
+			unsent = append(unsent, key.id)
+		}
+	}
+	if len(unsent) > 0 && d.phase().Duty(owed.Activity) == owed.Run {
+		left, err := in.findLeftNow(unsent)
+		if err != nil {
+			in.engine.opts.Log.Debug("no replay has shown whether a recovered workflow still waits for its activities", "instance", in.id, "error", err)
+		}
+		held = left.Holds(d.attempts)
+	}
+	for id := range held {
+		// If the commit fails, resendLost finds the activity.
+		o.activities[workKey{executionOf(d.start), id, workRunActivity}] = true
+	}
+	o.resend()
+	return held
+}
+
+// findLeftNow judges some open activities outside a turn. It blocks the instance during the replays.
+func (in *instance) findLeftNow(ids []int32) (reopen.Verdict, error) {
+	d := in.data
+	return reopen.Left(reopen.Instance{
+		History: d.rec.History, Inbox: d.waiting(), Attempts: d.attempts, Now: in.engine.opts.Clock.Now(), Replay: in.replayer(in.ctx),
+	}, ids)
 }
 
 // noteLateResult records that an activity of a completed instance is over, because the history takes no result any more. The

@@ -1,7 +1,9 @@
 package engine_test
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -248,4 +250,52 @@ func TestTheQueuedLoserOfARaceAgainstAStepIsHeld(t *testing.T) {
 			assert.Equal(t, "COMPLETED", env.status("i", 0), name)
 		})
 	}
+}
+
+// orderWithDeadline ends if its charge takes more than a minute.
+func orderWithDeadline(c *dotnet.Context) error {
+	c.WhenAny(c.CallActivity("charge", `"charge"`), c.CreateTimer(time.Minute))
+	return nil
+}
+
+func TestRecoverySendsNoChargeWhoseDeadlineHasPassed(t *testing.T) {
+	withCode(t, func(c *dotnet.Context) error {
+		c.CallActivity("note", `"note"`)
+		return orderWithDeadline(c)
+	}, func(t *testing.T, env *environment) {
+		env.noSlot.Store(true)
+		require.NoError(t, env.create("w", "i"))
+		time.Sleep(time.Second)
+		env.current.Load().dead.Store(true)
+		time.Sleep(time.Hour)
+		env.noSlot.Store(false)
+		env.restart()
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+		assert.Equal(t, map[string]int{`"note"`: 1}, env.runsByInput())
+	})
+}
+
+func TestRecoverySendsNoChargeThatAnEarlierReleaseHasLeftOpen(t *testing.T) {
+	withCode(t, orderWithDeadline, func(t *testing.T, env *environment) {
+		// Without replays, the turn holds nothing, as in that release.
+		var hasFired atomic.Bool
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
+			if hasFired.Load() && env.noSlot.Load() {
+				return errInjected
+			}
+			for _, a := range res.GetActions() {
+				hasFired.Store(a.GetCompleteWorkflow() != nil)
+			}
+			return nil
+		}
+		env.noSlot.Store(true)
+		require.NoError(t, env.create("w", "i"))
+		require.Equal(t, "COMPLETED", env.status("i", time.Hour))
+		env.current.Load().dead.Store(true)
+		env.noSlot.Store(false)
+		env.restart()
+		time.Sleep(time.Hour)
+		assert.Empty(t, env.runsByInput())
+		assert.Empty(t, env.reminders())
+	})
 }

@@ -130,16 +130,18 @@ func (in *instance) takeOver() error {
 		return in.redispatch()
 	}
 	in.turns.allowStallRetry()
-	in.outbox.resend()
-	// The former owner may only be slow. This empty write fences it, so that it cannot commit work that nobody would send.
+	held := in.resendWanted()
+	// The former owner may only be slow. This write fences it, so that it cannot commit work that nobody would send.
 	// It also gives an alarm to a record that Dapr or an older sidecar has written.
-	return in.committer.commit(change{})
+	return in.committer.commit(change{sent: held})
 }
 
 // redispatch sends the pending activities and messages of the history again, and protects that work.
 func (in *instance) redispatch() error {
-	in.outbox.resend()
+	held := in.resendWanted()
 	switch {
+	case len(held) > 0:
+		return in.committer.commit(change{sent: held})
 	case !in.work().Unfinished():
 		return nil
 	case in.data.working():

@@ -41,7 +41,7 @@ func (v Verdict) Holds(current failures.Attempts) failures.Attempts {
 	return held
 }
 
-// Left judges some open activities of a running instance, with the events of its inbox. The error is that of Instance.Replay,
+// Left judges some open activities of a running or completed instance, with the events of its inbox. The error is that of Instance.Replay,
 // or says that the code does not fit the history. It takes no replay for an activity after which the history has not moved on.
 func Left(in Instance, ids []int32) (Verdict, error) {
 	t := newTimeline(in)
