@@ -32,6 +32,7 @@ func (b *Block) connected(ctx context.Context, connected bool) {
 			b.log.WarnContext(diagnostics.Outage("workflows"), "a worker has connected, but "+err.Error())
 		}
 		goroutine.Wake(b.temporaryHost.wanted)
+		b.activities.WorkersChanged()
 		b.engine.Recovery().Resync()
 		if b.temporaryHost.active.Load() || b.builtin.standsIn { // Without a worker, its queues have kept their stored limits.
 			b.engine.Recovery().ReviewOwnQueues()

@@ -3,6 +3,7 @@ package workflow
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
@@ -28,7 +30,11 @@ func (b *Block) recordActivity(req *protos.ActivityRequest, res *protos.Activity
 	if err == nil && failure != nil {
 		err = errors.New(workflowhistory.FailureText(failure))
 	}
-	b.o.Symptoms.Record(symptom.Subject{Kind: symptom.Activity, Name: req.GetName()}, req.GetWorkflowInstance().GetInstanceId(), err)
+	id := req.GetWorkflowInstance().GetInstanceId()
+	if errors.Is(err, workers.ErrUnregistered) {
+		err = fmt.Errorf("%w: deploy code that has it, or drop it with `%s`", err, explain.Command("terminate", id))
+	}
+	b.o.Symptoms.Record(symptom.Subject{Kind: symptom.Activity, Name: req.GetName()}, id, err)
 }
 
 // noteIfMissing notes an activity that the worker has not registered.

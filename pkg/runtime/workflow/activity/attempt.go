@@ -61,7 +61,7 @@ func (d *dispatcher) runUntilDelivered(ctx context.Context, s *start, offered *s
 			err = nil
 		case err != nil && !mustWait:
 			d.failed(ctx, s, err)
-			_ = s.tries.pauses.Wait(ctx) // checked below
+			d.pauseAfter(ctx, s, err)
 		case declinedAgain:
 			backoff.Sleep(ctx, declinedPause)
 		}
@@ -95,6 +95,7 @@ func (d *dispatcher) noteResult(s *start) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s.tries.hasResult = true
+	d.unparkAfterResult(s)
 }
 
 // actorOf returns the actor of a task, or a permanent error.

@@ -24,11 +24,14 @@ type dispatcher struct {
 	running int
 	// sent counts the unfinished attempts that each queue has sent to each replica.
 	sent map[route]int
+	// parkings has the tasks that their workers have not registered.
+	parkings map[queueKey]*parking
 }
 
 func newDispatcher(env *environment, local *executor, maxInputBytes int64) *dispatcher {
 	return &dispatcher{
 		environment: env, local: local, maxInputBytes: maxInputBytes,
 		instances: make(map[string]*group), queues: make(map[queueKey]*queue), waiting: make(map[queueKey]int), sent: make(map[route]int),
+		parkings: make(map[queueKey]*parking),
 	}
 }

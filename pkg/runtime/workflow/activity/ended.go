@@ -95,7 +95,11 @@ func (d *dispatcher) withdrawFailed(g *group, end *ending) {
 	defer d.mu.Unlock()
 	end.withdraws = true
 	for _, s := range g.starts {
-		if s.end == end && s.mayWaitAtReplica() {
+		if s.end != end {
+			continue
+		}
+		s.unpark()
+		if s.mayWaitAtReplica() {
 			d.withdraw(s)
 		}
 	}

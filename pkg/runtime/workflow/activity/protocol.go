@@ -48,6 +48,9 @@ const (
 	// repeatableHeader says that the caller's activityRetries allow any repetition of the task. Another app does not know
 	// those settings, so its overload repeats only such a task. Older sidecars neither send nor read it.
 	repeatableHeader = "Dapr-Workflow-Repeatable"
+	// parksHeader says that the caller takes the status FailedPrecondition for workers.ErrUnregistered. An older sidecar would
+	// take that response for an acknowledgment.
+	parksHeader = "Dapr-Workflow-Parks"
 )
 
 // slotActor is the actor of the calls about slots. It has the form that older sidecars expect of findMethod.

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
 // replica is an executor as a dispatcher sees it, in this sidecar or in another one. The dispatcher calls it from many
@@ -124,6 +125,7 @@ func (r *remoteReplica) execute(ctx context.Context, k key, t *Task, slotID stri
 	}
 	call := r.taskCall(k, executeMethod, body)
 	call.Request.Header.Set(slotHeader, slotID)
+	call.Request.Header.Set(parksHeader, yes)
 	setKey(call, t.Key)
 	if r.local.o.Failures().RepeatsAnyError(t.name()) {
 		call.Request.Header.Set(repeatableHeader, yes)
@@ -138,6 +140,9 @@ func (r *remoteReplica) execute(ctx context.Context, k key, t *Task, slotID stri
 	}
 	if err == nil && response.Status == int(codes.ResourceExhausted) {
 		return nil, errNoSlot
+	}
+	if err == nil && response.Status == int(codes.FailedPrecondition) {
+		return nil, fmt.Errorf("%w %s", workers.ErrUnregistered, t.name())
 	}
 	if err != nil || len(response.Data) == 0 { // a sidecar of Dapr only acknowledges, and sends the result to the instance
 		return nil, err

@@ -129,6 +129,9 @@ func (r *Runner) KeepInputs(instanceID string, read func(executionID string, tas
 // LimitsChanged lets all keys that are at a limit try again.
 func (r *Runner) LimitsChanged() { r.dispatcher.limitsChanged() }
 
+// WorkersChanged sends the activities again that their workers have not registered. It does not wait.
+func (r *Runner) WorkersChanged() { r.dispatcher.workersChanged() }
+
 // OnlyQueued reports whether an instance has unfinished activities, and all of them are Status.Queued.
 func (r *Runner) OnlyQueued(instanceID string) bool { return r.dispatcher.onlyQueued(instanceID) }
 
@@ -176,8 +179,8 @@ func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 // Deactivate implements host.Handler.
 func (*Runner) Deactivate(context.Context, host.Actor, host.Reason) error { return nil }
 
-// Release implements host.Resident. A run stays where it has begun.
-func (*Runner) Release(context.Context, string, func(string) bool) {}
+// Release implements host.Resident. A run stays where it has begun, but new tables may have a replica with other code.
+func (r *Runner) Release(context.Context, string, func(string) bool) { r.WorkersChanged() }
 
 // Count implements host.Resident. It counts the runs without a result.
 func (r *Runner) Count(string) int {

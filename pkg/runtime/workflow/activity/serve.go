@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
 // serve implements Runner.Turn.
@@ -75,6 +76,9 @@ func (e *executor) serveExecute(ctx context.Context, c *host.Call) (*app.Respons
 	}, entry)
 	if errors.Is(err, errNoSlot) && entry.mayDecline {
 		return &app.Response{Status: int(codes.ResourceExhausted), Message: err.Error()}, nil
+	}
+	if errors.Is(err, workers.ErrUnregistered) && c.Request.Header.Get(parksHeader) == yes {
+		return &app.Response{Status: int(codes.FailedPrecondition), Message: err.Error()}, nil
 	}
 	if err != nil {
 		return nil, err

@@ -83,6 +83,8 @@ type tries struct {
 	hasResult bool
 	// rereadInSlot says that an attempt with a reservation has had to read the input first.
 	rereadInSlot bool
+	// unparked ends the wait of a parked task, and is nil if the task has never been parked.
+	unparked chan struct{}
 
 	// The remaining fields belong to the goroutine.
 
@@ -289,6 +291,7 @@ func (d *dispatcher) moved(gone func(instanceID string) bool) {
 		for _, s := range g.starts {
 			wasWithdrawn := s.mustNotStart()
 			s.released = true
+			s.unpark()
 			// The next owner could not cancel a task that waits at a replica for this sidecar's call.
 			if !wasWithdrawn && !s.tries.sent.IsZero() {
 				d.withdraw(s)
@@ -334,6 +337,7 @@ func (d *dispatcher) settled(instanceID, executionID string, generation uint64, 
 		}
 		isWithdrawn := s.mustNotStart()
 		s.settled = true
+		s.unpark()
 		if s.mayWaitAtReplica() && !isWithdrawn {
 			d.withdraw(s)
 		}

@@ -30,6 +30,7 @@ func (d *dispatcher) suspendGroup(g *group, suspended bool) {
 		return
 	}
 	for _, s := range g.starts {
+		s.unpark()
 		if s.lane != nil {
 			d.takeOut(s)
 			d.hold(s)

@@ -52,6 +52,8 @@ var (
 	ErrNoWorker = errors.New("no worker is connected to the sidecar")
 	// ErrWorkerGone means that the worker has disconnected without a response. It may have run the item.
 	ErrWorkerGone = errors.New("the worker has disconnected before it responded")
+	// ErrUnregistered means that the worker lacks an activity. The Pool leaves it to its callers to recognize that response.
+	ErrUnregistered = errors.New("the worker has not registered the activity")
 	// ErrUnknown means that this sidecar does not wait for a response: it is late, repeated, or for another replica.
 	ErrUnknown = errors.New("unknown instance ID/task ID combo")
 )
