@@ -89,6 +89,21 @@ func (d *dispatcher) dropPurged(g *group, end *ending) {
 	}
 }
 
+// reportLost warns if an instance that leaves this sidecar has queued tasks that no history has. The caller holds mu.
+func (d *dispatcher) reportLost(g *group) {
+	var lost []*start
+	for _, s := range g.starts {
+		hasNoHistory := s.end != nil && (s.end.Continued || s.end.Purged)
+		if hasNoHistory && !s.hasGoroutine() {
+			lost = append(lost, s)
+		}
+	}
+	if len(lost) > 0 {
+		d.o.Log.Warn("queued activities are lost, because their workflow has continued as new or was purged, and leaves this sidecar; await them first",
+			"instance", g.id, "activity", d.targetOf(lost[0]).name, "count", len(lost))
+	}
+}
+
 // withdrawFailed withdraws the tasks of a failed instance that wait at a replica.
 func (d *dispatcher) withdrawFailed(g *group, end *ending) {
 	d.mu.Lock()

@@ -80,6 +80,11 @@ func New(o Options) *Runner {
 func (r *Runner) Close() {
 	// With both locks held, neither part is between its check of life and the start of a goroutine.
 	r.dispatcher.mu.Lock()
+	if r.life.Err() == nil {
+		for _, g := range r.dispatcher.instances {
+			r.dispatcher.reportLost(g)
+		}
+	}
 	r.executor.mu.Lock()
 	r.stop()
 	r.executor.mu.Unlock()

@@ -287,6 +287,7 @@ func (d *dispatcher) moved(gone func(instanceID string) bool) {
 		if !gone(id) {
 			continue
 		}
+		d.reportLost(g)
 		d.prune(g, false)
 		for _, s := range g.starts {
 			wasWithdrawn := s.mustNotStart()
@@ -314,6 +315,7 @@ func (d *dispatcher) cancelAll() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, g := range d.instances {
+		d.reportLost(g)
 		d.prune(g, true)
 	}
 }

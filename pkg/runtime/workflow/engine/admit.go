@@ -89,7 +89,7 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		awaited = d.savesLate() && raised.IsNeededLate(result) && !d.hasWaitingResult(id) && in.verifyResult(r, result) == nil
 	}
 	if !awaited && kind == dedup.KindTask && d.index.Ended != nil {
-		if isUnsaved := in.noteLateResult(execution, id); isUnsaved {
+		if isUnsaved := in.noteLateResult(execution, id, result); isUnsaved {
 			return errParked
 		}
 	}

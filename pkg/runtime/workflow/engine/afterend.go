@@ -30,6 +30,20 @@ func (in *instance) terminateUnawaited() error {
 	return nil
 }
 
+// reportEndedPauses warns of the activities whose further attempts a completion gives up. It runs before the transaction is applied.
+func (c *committer) reportEndedPauses(tx *transaction) {
+	for id, next := range tx.paused {
+		if before := c.data.attempts[id]; next.Over() && before.Paused() {
+			c.warnOfLastAttempt(c.data.activityName(id), before.Error)
+		}
+	}
+}
+
+func (s *scope) warnOfLastAttempt(name, failure string) {
+	s.engine.opts.Log.Warn("an activity has failed and gets no further attempt, because its workflow has completed; await it if it must succeed",
+		"instance", s.id, "activity", name, "error", failure)
+}
+
 // dropQueued gives up the queued activities of all executions of a purged instance, unless a worker takes them soon.
 func (o *outbox) dropQueued() {
 	if queues, ok := o.engine.opts.Activities.(activityQueues); ok {

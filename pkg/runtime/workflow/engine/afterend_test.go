@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
 )
@@ -63,4 +65,42 @@ func TestRetentionWaitsForQueuedActivities(t *testing.T) {
 		_, err := env.engine().Get(t.Context(), "i")
 		assert.Error(t, err, "it is purged afterwards")
 	})
+}
+
+func TestTheLogNamesAnUnawaitedActivityThatGetsNoFurtherAttempt(t *testing.T) {
+	for name, lasts := range map[string]time.Duration{"in a pause": time.Minute, "before its first failure": 0} {
+		withCode(t, func(c *dotnet.Context) error {
+			c.CallActivity("charge", `"charge"`)
+			if lasts > 0 {
+				c.WhenAny(c.CreateTimer(lasts))
+			}
+			return nil
+		}, func(t *testing.T, env *environment) {
+			env.outage.begin(3, "fail")
+			require.NoError(t, env.create("w", "i"))
+			require.Equal(t, "COMPLETED", env.status("i", time.Hour))
+			assert.Equal(t, 1, strings.Count(env.log.String(), "gets no further attempt"), name)
+			assert.Contains(t, env.log.String(), "instance=i activity=charge", name)
+		})
+	}
+}
+
+func TestTheLogNamesTheActivitiesThatAreLostWithTheirSidecar(t *testing.T) {
+	for name, stop := range map[string]func(*activity.Runner){
+		"it stops":           (*activity.Runner).Close,
+		"the instance moves": func(r *activity.Runner) { r.Moved(func(string) bool { return true }) },
+	} {
+		withCode(t, func(c *dotnet.Context) error {
+			c.CallActivity("note", `"note"`)
+			c.WhenAny(c.CreateTimer(time.Minute))
+			c.ContinueAsNew(`"again"`)
+			return nil
+		}, func(t *testing.T, env *environment) {
+			env.noSlot.Store(true)
+			require.NoError(t, env.create("w", "i"))
+			require.Equal(t, "COMPLETED", env.status("i", time.Hour))
+			stop(env.current.Load().runner)
+			assert.Regexp(t, "queued activities are lost.* instance=i activity=note", env.log.String(), name)
+		})
+	}
 }

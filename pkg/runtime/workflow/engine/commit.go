@@ -101,6 +101,7 @@ func (c *committer) afterCommit(tx *transaction) {
 	d := c.data
 	c.retryDelays.Reset()
 	c.outbox.resetCheckpoint()
+	c.reportEndedPauses(tx)
 	d.applyCommit(tx)
 	for _, r := range tx.acknowledged {
 		r.status = d.status()

@@ -224,6 +224,7 @@ func (env *environment) start() {
 	s.matcher = matching.New(matching.Options{AppID: "shop", Stalls: env.stalls.Load, Workers: s, Placement: placement{s}})
 	s.runner = activity.New(activity.Options{
 		AppID: "shop", Workers: s, Placement: placement{s}, Reserve: env.reserve, Load: env.load,
+		Log: slog.New(slog.NewTextHandler(&env.log, nil)),
 		Reread: func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error) {
 			return s.Reread(ctx, instanceID, executionID, taskID)
 		},

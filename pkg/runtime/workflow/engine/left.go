@@ -133,7 +133,7 @@ func (in *instance) findLeftNow(ids []int32) (reopen.Verdict, error) {
 
 // noteLateResult records that an activity of a completed instance is over, because the history takes no result any more. The
 // next owner would otherwise run it again with those that are still queued. The result must not be acknowledged if it returns true.
-func (in *instance) noteLateResult(execution string, id int32) (isUnsaved bool) {
+func (in *instance) noteLateResult(execution string, id int32, result *event) (isUnsaved bool) {
 	d := in.data
 	if _, isUnsaved := d.unsavedAttempts[id]; isUnsaved {
 		return true
@@ -142,6 +142,9 @@ func (in *instance) noteLateResult(execution string, id int32) (isUnsaved bool) 
 	hasRoom := len(d.attempts)+len(d.unsavedAttempts) < failures.MaxActivities
 	if !isOwed || !hasRoom || d.attempts[id].Over() {
 		return false
+	}
+	if failed := result.GetTaskFailed(); failed != nil && !d.attempts[id].Paused() {
+		in.warnOfLastAttempt(d.activityName(id), d.attempts[id].Next(result).Error)
 	}
 	d.planAttempt(id, d.attempts[id].End())
 	return true
