@@ -48,6 +48,7 @@ func TestProjects(t *testing.T) {
 			checkOneOrder(t, m, run, project.orderStateCalls)
 			checkAccess(t, m)
 			checkApproval(t, m, run)
+			checkSimultaneousOrders(t, m)
 			assert.NotContains(t, m.sh(t, "dapr list"), "install")
 			assert.Empty(t, run.Lines("DurableTask"))
 			assert.Regexp(t, project.passed, m.sh(t, m.testCommand))
@@ -162,6 +163,14 @@ func checkAccess(t *testing.T, m *machine) {
 			assert.Equal(t, want, response.StatusCode, "%s of %s", route, app.AppID)
 		}
 	}
+}
+
+// checkSimultaneousOrders expects that each of several requests with one ID is accepted.
+func checkSimultaneousOrders(t *testing.T, m *machine) {
+	t.Helper()
+	const command = `dapr invoke -a orders -m orders -d '{"id": "harp-1", "item": "harp", "total": 5000}'`
+	out := m.sh(t, "for n in 1 2 3 4 5 6 7 8; do ("+command+" || echo REFUSED) & done; wait")
+	assert.NotContains(t, out, "REFUSED")
 }
 
 func checkWatch(t *testing.T, m *machine, run *rig.Process, source string) {

@@ -5,6 +5,7 @@ import os
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 
+import grpc
 import uvicorn
 from dapr.ext.workflow import DaprWorkflowClient, WorkflowStatus
 from fastapi import FastAPI, HTTPException
@@ -35,7 +36,12 @@ app.middleware("http")(require_sidecar)
 def place_order(order: NewOrder) -> dict[str, str]:
     if workflows.get_workflow_state(order.id):
         return {"id": order.id, "note": "This order exists already. Give a new order another id."}
-    return {"id": workflows.schedule_new_workflow(checkout, input=order, instance_id=order.id)}
+    try:
+        workflows.schedule_new_workflow(checkout, input=order, instance_id=order.id)
+    except grpc.RpcError as error:
+        if error.code() != grpc.StatusCode.ALREADY_EXISTS:  # A simultaneous request may have started the order.
+            raise
+    return {"id": order.id}
 
 
 @app.get("/orders/{order_id}")

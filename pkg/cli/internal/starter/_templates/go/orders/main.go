@@ -13,6 +13,8 @@ import (
 	"github.com/dapr/durabletask-go/api"
 	"github.com/dapr/durabletask-go/workflow"
 	"github.com/dapr/go-sdk/client"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"example.com/shop/internal/web"
 )
@@ -67,11 +69,11 @@ func (a app) placeOrder(ctx context.Context, r *http.Request) (int, any) {
 	case !errors.Is(err, api.ErrInstanceNotFound):
 		return http.StatusInternalServerError, err
 	}
-	id, err := a.workflows.ScheduleWorkflow(ctx, "Checkout", workflow.WithInstanceID(order.ID), workflow.WithInput(order.Order))
-	if err != nil {
+	_, err := a.workflows.ScheduleWorkflow(ctx, "Checkout", workflow.WithInstanceID(order.ID), workflow.WithInput(order.Order))
+	if err != nil && status.Code(err) != codes.AlreadyExists { // A simultaneous request may have started the order.
 		return http.StatusInternalServerError, err
 	}
-	return http.StatusAccepted, map[string]string{"id": id}
+	return http.StatusAccepted, map[string]string{"id": order.ID}
 }
 
 func (a app) getOrder(ctx context.Context, r *http.Request) (int, any) {
