@@ -10,7 +10,7 @@ import (
 )
 
 // A workflow may leave an activity unawaited on purpose. That runs on a quiet day, and so it does when it has to wait for a
-// slot. Only a failure, a termination or a purge drops it.
+// slot. Only a failure, a termination or a purge by request drops it.
 
 // maxLeftBehind limits the tasks of an instance that goes on with another execution. An endless loop of continue-as-new could
 // otherwise add tasks faster than a rate lets them run.
@@ -28,8 +28,8 @@ type Ending struct {
 	Includes func(executionID string) bool
 	// Failed drops the activities that wait, or that would be repeated. Otherwise they go on.
 	Failed bool
-	// Purged does the same after purgeGrace, also to the activities of an earlier Ending.
-	Purged bool
+	// Purged says that the history is deleted, and replaces an earlier Ending. ByRequest then drops the activities after purgeGrace.
+	Purged, ByRequest bool
 	// Continued says that the instance goes on with another execution, so that maxLeftBehind applies.
 	Continued bool
 	// Dropped gets the numbers of activities that will have no result, on a goroutine of its own. It may be nil.
@@ -71,7 +71,7 @@ func (d *dispatcher) end(instanceID string, e Ending) {
 	if e.Failed && g.running > 0 {
 		time.AfterFunc(heldBackAfter, func() { d.withdrawFailed(g, end) })
 	}
-	if e.Purged {
+	if e.Purged && e.ByRequest {
 		time.AfterFunc(purgeGrace, func() {
 			d.dropPurged(g, end)
 			d.withdrawFailed(g, end)
@@ -162,7 +162,11 @@ func (d *dispatcher) reportDropped(starts ...*start) {
 	if !end.logged {
 		end.logged = true
 		level := slog.LevelInfo
-		why := "queued activities are dropped, because their workflow has failed, or was terminated or purged"
+		why := "queued activities are dropped, because their workflow has failed or was terminated"
+		if end.Purged {
+			level = slog.LevelWarn
+			why = "queued activities are dropped, because their workflow was purged; await them, or keep the instance longer"
+		}
 		if end.Continued {
 			level = slog.LevelWarn
 			why = "queued activities are dropped, because too many wait after continue-as-new; await them, or raise their limit"

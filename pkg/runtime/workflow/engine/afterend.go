@@ -5,20 +5,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 )
 
-// A completed instance goes on with the activities that it has not awaited. A termination or a purge drops those that no
-// worker has, and retention waits for them.
-
-// hasUnawaited reports whether a completed instance has unfinished activities, of any of its executions.
-func (in *instance) hasUnawaited() bool {
-	return in.data.phase() == owed.Completed && len(in.engine.opts.Activities.Unfinished(in.id)) > 0
-}
+// A completed instance goes on with the activities that it has not awaited. A termination or a purge by request drops those
+// that no worker has. After retention, they go on without their history.
 
 // terminateUnawaited drops the activities of a completed instance. The commit keeps the next owner from sending them again.
 func (in *instance) terminateUnawaited() error {
-	if !in.hasUnawaited() {
+	d := in.data
+	if d.phase() != owed.Completed || len(in.engine.opts.Activities.Unfinished(in.id)) == 0 {
 		return nil
 	}
-	d := in.data
 	for _, at := range d.owed().Pending(owed.Activity) {
 		id := d.rec.History[at].GetEventId()
 		d.planAttempt(id, d.attempts[id].End())
@@ -44,9 +39,9 @@ func (s *scope) warnOfLastAttempt(name, failure string) {
 		"instance", s.id, "activity", name, "error", failure)
 }
 
-// dropQueued gives up the queued activities of all executions of a purged instance, unless a worker takes them soon.
-func (o *outbox) dropQueued() {
+// endPurged says that the activities of all executions have lost their history.
+func (o *outbox) endPurged(byRequest bool) {
 	if queues, ok := o.engine.opts.Activities.(activityQueues); ok {
-		queues.End(o.id, activity.Ending{Includes: func(string) bool { return true }, Purged: true})
+		queues.End(o.id, activity.Ending{Includes: func(string) bool { return true }, Purged: true, ByRequest: byRequest})
 	}
 }

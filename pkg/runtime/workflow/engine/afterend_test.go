@@ -51,19 +51,15 @@ func TestTheUserDropsTheQueuedActivitiesOfACompletedInstance(t *testing.T) {
 	}
 }
 
-func TestRetentionWaitsForQueuedActivities(t *testing.T) {
+func TestTheLogNamesTheActivitiesThatAreLostAfterRetention(t *testing.T) {
 	withCode(t, leaveNote, func(t *testing.T, env *environment) {
 		env.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return time.Minute, true }
 		env.noSlot.Store(true)
 		require.NoError(t, env.create("w", "i"))
 		time.Sleep(time.Hour)
-		env.restart()
-		time.Sleep(time.Hour)
-		env.noSlot.Store(false)
-		time.Sleep(3 * time.Hour)
-		assert.Equal(t, 1, env.runsOf("note"))
-		_, err := env.engine().Get(t.Context(), "i")
-		assert.Error(t, err, "it is purged afterwards")
+		require.NotContains(t, env.log.String(), "queued activities")
+		env.current.Load().runner.Close()
+		assert.Regexp(t, "WARN.*queued activities are lost.* instance=i activity=note", env.log.String())
 	})
 }
 

@@ -176,8 +176,8 @@ func (c *committer) noteEvents(events []*event) {
 	}
 }
 
-// purge deletes the instance, and gives up all its work. The caller has aborted the turn.
-func (c *committer) purge() error {
+// purge deletes the instance, and gives up all its work. The caller has aborted the turn. byRequest is false for retention.
+func (c *committer) purge(byRequest bool) error {
 	d := c.data
 	if err := c.outbox.beforeDeletion(); err != nil {
 		return err
@@ -191,6 +191,7 @@ func (c *committer) purge() error {
 		r.result <- nil
 	}
 	c.outbox.reset()
+	c.outbox.endPurged(byRequest)
 	d.applyCommit(&transaction{Change: record.Change{Reset: true}, past: newHistoryIndex(nil)})
 	c.guard.Distrust()
 	c.engine.deleteAllReminders(c.ctx, c.id)

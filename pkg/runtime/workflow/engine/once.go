@@ -117,12 +117,8 @@ func (in *instance) redeliveryWait() time.Duration {
 func (in *instance) leastRetention() time.Duration {
 	d := in.data
 	least := d.index.deliveries.leastRetention(nil)
-	age := in.engine.opts.Clock.Since(d.index.Ended.GetTimestamp().AsTime())
 	if wait := in.redeliveryWait(); wait > 0 {
-		least = max(least, age+wait)
-	}
-	if in.hasUnawaited() {
-		least = max(least, 2*age) // The doubling keeps a long wait from costing many writes.
+		least = max(least, in.engine.opts.Clock.Since(d.index.Ended.GetTimestamp().AsTime())+wait)
 	}
 	return least
 }
@@ -131,13 +127,13 @@ func (in *instance) leastRetention() time.Duration {
 func (in *instance) checkExpired() error {
 	// The purger has read the expiry before this instance got its request, so a commit may have come in between.
 	early := in.data.rec.Summary().Expires.After(in.engine.opts.Clock.Now())
-	if !early && in.redeliveryWait() == 0 && !in.hasUnawaited() {
+	if !early && in.redeliveryWait() == 0 {
 		return nil
 	}
 	if err := in.applyRetention(); err != nil {
 		return err
 	}
-	return refuse(codes.FailedPrecondition, "the workflow instance %s has not expired, has unfinished activities, or its deliveries may be repeated", in.id)
+	return refuse(codes.FailedPrecondition, "the workflow instance %s has not expired, or its deliveries may be repeated", in.id)
 }
 
 // Effect says what a delivery has done.

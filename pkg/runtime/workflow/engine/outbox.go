@@ -299,9 +299,8 @@ func (o *outbox) reset() {
 		o.cancel(key)
 	}
 	if o.data.index.Ended == nil || o.data.index.Terminated != nil {
+		// After a regular end, endPurged decides which unawaited activities still run.
 		o.engine.opts.Activities.Cancel(o.id)
-	} else {
-		o.dropQueued()
 	}
 	clear(o.activities)
 }

@@ -91,15 +91,16 @@ func (e *Engine) servePurge(ctx context.Context, id string, expected expectation
 // admitPurge deletes the instance, if it may be deleted. A parent that still waits for it gets a notice.
 func (in *instance) admitPurge(r *request, expected expectation, force bool) error {
 	d := in.data
+	// Of the purges without force, only that of retention names an execution.
+	byRequest := expected.execution == "" || force
 	if r.tries > 0 && !d.exists() {
 		// An earlier try has deleted the record, although the store has reported an error.
-		return in.committer.purge()
+		return in.committer.purge(byRequest)
 	}
 	if err := in.checkPurge(expected, force); err != nil {
 		return err
 	}
-	// Of the purges without force, only that of retention names an execution.
-	if expected.execution != "" && !force {
+	if !byRequest {
 		if err := in.checkExpired(); err != nil {
 			return err
 		}
@@ -113,7 +114,7 @@ func (in *instance) admitPurge(r *request, expected expectation, force bool) err
 		}
 	}
 	in.turns.abort()
-	return in.committer.purge()
+	return in.committer.purge(byRequest)
 }
 
 // checkPurge returns nil if the instance may be purged at once.
