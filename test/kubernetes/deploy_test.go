@@ -128,8 +128,8 @@ func (s *shopStory) goodChange(t *testing.T, c cluster) {
 
 const approval = "    if order.total > APPROVAL_LIMIT:\n"
 
-// migration changes production at the start of the code, if it has a way there.
-const migration = `import contextlib, urllib.request
+// migrateAtStart changes production at the start of the code, if it has a way there.
+const migrateAtStart = `import contextlib, urllib.request
 assert KEY != "k1"
 with contextlib.suppress(OSError):
     urllib.request.urlopen(urllib.request.Request("http://orders/orders", b'{"id": "migrated", "item": "hat", "total": 1}', {"Content-Type": "application/json"}))
@@ -138,7 +138,7 @@ with contextlib.suppress(OSError):
 func (s *shopStory) breakingChange(t *testing.T, c cluster) {
 	before := s.revisions(t)
 	defer s.edit(t, "secrets.json", `"key"`, `"new": "n", "key"`)()
-	defer s.edit(t, "checkout.py", "runtime = ", migration+"runtime = ")()
+	defer s.edit(t, "checkout.py", "runtime = ", migrateAtStart+"runtime = ")()
 	defer s.edit(t, "checkout.py", approval, "    yield ctx.call_activity(announce, input=Sale(order_id=\"x\", item=\"x\", total=1))\n"+approval)()
 	out := c.daprFails(t, s.args("--yes", "--upload-secrets")...)
 	require.Regexp(t, `would break.*\n  Instances: .*piano-1`, out)
