@@ -4,7 +4,7 @@
 package condition
 
 import (
-	"github.com/google/cel-go/cel"
+	"cel.dev/cel-go/cel"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 )

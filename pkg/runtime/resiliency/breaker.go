@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/cel-go/cel"
+	"cel.dev/cel-go/cel"
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"

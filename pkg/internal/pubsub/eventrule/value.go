@@ -1,7 +1,7 @@
 package eventrule
 
 import (
-	"github.com/google/cel-go/common/types"
+	"cel.dev/cel-go/common/types"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celvalue"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/google/cel-go/cel"
+	"cel.dev/cel-go/cel"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celvalue"
