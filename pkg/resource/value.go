@@ -95,12 +95,17 @@ func (d *Duration) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		return errors.New(`must be a duration such as "30s"`)
 	}
-	if n.Value == "" {
+	return d.UnmarshalText([]byte(n.Value))
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Duration) UnmarshalText(text []byte) error {
+	if len(text) == 0 {
 		return nil // not set
 	}
-	parsed, err := schedule.ParseDuration(n.Value)
+	parsed, err := schedule.ParseDuration(string(text))
 	if err != nil {
-		return fmt.Errorf(`%q is not a duration such as "30s" or "1m30s"`, n.Value)
+		return fmt.Errorf(`%q is not a duration such as "30s" or "1m30s"`, text)
 	}
 	*d = Duration(parsed)
 	return nil

@@ -127,7 +127,8 @@ func TestASecondDeployment(t *testing.T) {
 		refusal string
 		waiver  plan.Flags
 	}{
-		"nothing changes": {},
+		"nothing changes":        {},
+		"a store gets a timeout": {now: version{files: files{store: strings.Replace(sqlite("statestore"), "version: v1", "version: v1, initTimeout: 30s", 1)}}},
 		"a store is renamed": {
 			now: version{files: files{store: sqlite("ledger")}}, waiver: leave,
 			refusal: "billing and orders would lose the data in the store statestore, because it is renamed or removed. " +
