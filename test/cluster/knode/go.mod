@@ -1,3 +1,3 @@
 module example.test/knode
 
-go 1.26
+go 1.27.0

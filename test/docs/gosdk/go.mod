@@ -1,6 +1,6 @@
 module shop
 
-go 1.26.4
+go 1.27.0
 
 require github.com/dapr/go-sdk v1.15.0
 
