@@ -11,6 +11,6 @@ import (
 
 // Compile returns the program of a condition. The error names the position of the mistake. The
 // example is a condition for the same variables.
-func Compile(env *cel.Env, text, example string) (cel.Program, error) {
+func Compile(env *cel.Env, text, example string) (celexpr.Evaluator, error) {
 	return celexpr.Condition(env, text, example)
 }

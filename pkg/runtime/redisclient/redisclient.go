@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/dapr/components-contrib/common/authentication/azure"
 	library "github.com/dapr/components-contrib/common/component/redis"
 	"github.com/redis/go-redis/v9"
 
@@ -152,14 +153,21 @@ func options(s *library.Settings) *redis.UniversalOptions {
 
 // authenticate makes every new connection use a valid token of Entra ID, and leave the pool before that expires.
 func authenticate(ctx context.Context, s *library.Settings, properties map[string]string, o *redis.UniversalOptions) error {
-	_, credential, err := s.GetEntraIDCredentialAndSetInitialTokenAsPassword(ctx, &properties)
+	if _, err := s.InitEntraID(ctx, &properties); err != nil { // It finds the user's name, and keeps its credential to itself.
+		return err
+	}
+	environment, err := azure.NewEnvironmentSettings(properties)
+	if err != nil {
+		return err
+	}
+	credential, err := environment.GetTokenCredential()
 	if err != nil {
 		return err
 	}
 	if o.ConnMaxLifetime <= 0 || o.ConnMaxLifetime > tokenMargin {
 		o.ConnMaxLifetime = tokenMargin
 	}
-	login := azurelogin.Bind(ctx, *credential) // the pool and pipelines connect with contexts of their own
+	login := azurelogin.Bind(ctx, credential) // the pool and pipelines connect with contexts of their own
 	o.CredentialsProviderContext = func(ctx context.Context) (string, string, error) {
 		token, err := login.GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{"https://redis.azure.com/.default"}})
 		return s.Username, token.Token, err

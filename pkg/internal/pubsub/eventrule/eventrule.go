@@ -21,9 +21,9 @@ const maxName = 1024
 // Rule is a compiled rule. It is safe for concurrent use.
 type Rule struct {
 	// Match is nil if the rule takes every event. Its variable is "event".
-	Match cel.Program
+	Match celexpr.Evaluator
 	// traced is Match with the results of its parts, which costs more. It is nil if one error cannot hide another.
-	traced cel.Program
+	traced celexpr.Evaluator
 	// Target is nil if the rule has a path.
 	Target *Target
 	// ID and Input are nil where the rule has the default.

@@ -31,7 +31,7 @@ func Check(env *cel.Env, text string) (*cel.Ast, error) {
 
 // Program returns the program of a checked expression. An evaluation fails when it would take too many steps, or with
 // ErrInterrupted.
-func Program(env *cel.Env, ast *cel.Ast, options ...cel.ProgramOption) (cel.Program, error) {
+func Program(env *cel.Env, ast *cel.Ast, options ...cel.ProgramOption) (Evaluator, error) {
 	probed, in := instrument(ast.NativeRep())
 	program, err := env.PlanProgram(probed, append(options, cel.CustomDecoratorV2(in.decorate))...)
 	if err != nil {
@@ -41,7 +41,7 @@ func Program(env *cel.Env, ast *cel.Ast, options ...cel.ProgramOption) (cel.Prog
 }
 
 // Condition returns the program of an expression that is true or false. The example is a condition for the same variables.
-func Condition(env *cel.Env, text, example string, options ...cel.ProgramOption) (cel.Program, error) {
+func Condition(env *cel.Env, text, example string, options ...cel.ProgramOption) (Evaluator, error) {
 	ast, err := Check(env, text)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ import (
 
 // compile returns the program of an expression over the variable "v", and that without limits. The function
 // pause(seconds) sleeps and returns true.
-func compile(tb testing.TB, text string) (limited, plain cel.Program) {
+func compile(tb testing.TB, text string) (limited, plain Evaluator) {
 	tb.Helper()
 	pause := cel.UnaryBinding(func(seconds ref.Val) ref.Val {
 		time.Sleep(time.Duration(int64(seconds.(types.Int))) * time.Second)
@@ -125,7 +125,7 @@ func BenchmarkLoop(b *testing.B) {
 	require.NoError(b, err)
 	for _, p := range []struct {
 		name string
-		cel.Program
+		Evaluator
 	}{{"meter", limited}, {"unlimited", plain}, {"CostLimit", library}} {
 		for _, items := range []int{1000, 50_000} {
 			b.Run(fmt.Sprintf("%s/%d", p.name, items), func(b *testing.B) {

@@ -26,18 +26,25 @@ var ErrInterrupted = errors.New("the evaluation was interrupted")
 // ErrTooCostly means that an evaluation would take too many steps for its input.
 var ErrTooCostly = fmt.Errorf("cost limit exceeded: the expression takes more than %d steps; avoid nested loops, or use shorter lists", maxSteps)
 
+// Evaluator is the part of cel.Program that a caller of Program needs. Its methods block for at most the time limit of an
+// evaluation, and can return ErrTooCostly and ErrInterrupted.
+type Evaluator interface {
+	Eval(variables any) (ref.Val, *cel.EvalDetails, error)
+	ContextEval(ctx context.Context, variables any) (ref.Val, *cel.EvalDetails, error)
+}
+
 // meteredProgram gives each evaluation a meter.
 type meteredProgram struct {
 	program     cel.Program
 	binaryCalls int
 }
 
-// Eval implements cel.Program.
+// Eval implements Evaluator.
 func (p meteredProgram) Eval(variables any) (ref.Val, *cel.EvalDetails, error) {
 	return p.ContextEval(context.Background(), variables)
 }
 
-// ContextEval implements cel.Program.
+// ContextEval implements Evaluator.
 func (p meteredProgram) ContextEval(ctx context.Context, variables any) (ref.Val, *cel.EvalDetails, error) {
 	activation, err := interpreter.NewActivation(variables)
 	if err != nil {

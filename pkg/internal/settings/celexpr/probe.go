@@ -109,5 +109,5 @@ func (s *probedStep) Exec(frame *interpreter.ExecutionFrame) ref.Val {
 
 // Eval implements interpreter.Interpretable.
 func (s *probedStep) Eval(variables interpreter.Activation) ref.Val {
-	return s.Exec(interpreter.AsFrame(variables))
+	return interpreter.EvalActivation(variables, s.Exec)
 }

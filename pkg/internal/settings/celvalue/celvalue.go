@@ -49,7 +49,7 @@ type Value struct {
 	text, variable string
 	// path is set if the expression only selects a field. Its JSON then passes unchanged, and the document is not decoded.
 	path    []string
-	program cel.Program
+	program celexpr.Evaluator
 }
 
 // CompileText is Compile for an expression that is used with Value.Text.

@@ -17,13 +17,13 @@ import (
 
 // starvedRule times out once, as on a busy machine.
 type starvedRule struct {
-	cel.Program
+	celexpr.Evaluator
 	timedOut bool
 }
 
 func (r *starvedRule) ContextEval(ctx context.Context, variables any) (ref.Val, *cel.EvalDetails, error) {
 	if r.timedOut {
-		return r.Program.ContextEval(ctx, variables)
+		return r.Evaluator.ContextEval(ctx, variables)
 	}
 	r.timedOut = true
 	return nil, nil, celexpr.ErrInterrupted
@@ -33,7 +33,7 @@ func TestRuleThatTimesOutIsEvaluatedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLedger(t, Options{}, nil)
 		s := subscribed(t, resource.SubscriptionSpec{Routes: resource.Routes{Rules: []resource.Rule{{Match: `event.type == "order"`, Path: "/order"}}, Default: "/other"}})
-		s.RouteTable[0].Match = &starvedRule{Program: s.RouteTable[0].Match}
+		s.RouteTable[0].Match = &starvedRule{Evaluator: s.RouteTable[0].Match}
 		var paths []string
 		c := l.NewConsumer(l.broker, s, func(_ context.Context, _ *subscription.Subscription, path string, _ Arrival) error {
 			paths = append(paths, path)
