@@ -13,7 +13,7 @@ import (
 
 // These are the images that have a stand-in. Those of Python, Node and Go also have their names with "-alpine".
 const (
-	Python   = "python:3.13-slim"
+	Python   = "python:3.15-slim"
 	Node     = "node:22-slim"
 	Go       = "golang:1.26"
 	Maven    = "maven:3.9-eclipse-temurin-17"

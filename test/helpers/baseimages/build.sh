@@ -52,17 +52,16 @@ libraries() { # copies the shared libraries that the image's programs need
 		grep -oP '\s\K/(usr/)?lib\S+' | sort -u | xargs cp --dereference --parents --target-directory "$root"
 }
 
-python_inputs() { /usr/bin/python3 -VV && from_deps starter/wheels docker; }
-python_image() {
-	local interpreter
-	interpreter=$(realpath /usr/bin/python3)
-	install "$interpreter" "$root/usr/bin"
-	ln -s "$interpreter" "$root/usr/bin/python3"
-	ln -s "$interpreter" "$root/usr/bin/python"
-	same "/usr/lib/${interpreter##*/}" ./test ./idlelib ./tkinter './config-*' 'sitecustomize.*' '_tkinter*'
-	same /usr/share/python-wheels
+python_inputs() { from_deps "cpython/$version" docker && from_deps "wheels/$version" docker; }
+python_image() { # conda-forge's interpreter finds its libraries relative to itself
+	local home=.cache/cpython/$version
+	programs "$home/bin/python$version"
+	ln -s "python$version" "$root/usr/local/bin/python3"
+	ln -s "python$version" "$root/usr/local/bin/python"
+	copy "$home/lib/python$version" "/usr/local/lib/python$version" ./test ./idlelib ./tkinter './config-*' '_tkinter*' __pycache__
+	cp --no-dereference "$home"/lib/lib{bz2,crypto,expat,ffi,lzma,mpdec,sqlite3,ssl,uuid,z,zstd}.so* "$root/usr/local/lib"
 	cp --dereference --parents /lib/*/lib{dl,gcc_s,pthread,rt,stdc++}.so.? "$root" # a wheel may rely on them
-	copy .cache/starter/wheels /packages
+	copy ".cache/wheels/$version" /packages
 	variables+=(LANG=C.UTF-8 PIP_NO_INDEX=1 PIP_FIND_LINKS=/packages)
 }
 
@@ -174,7 +173,8 @@ build() { # writes $folder/image.tar in the format of "docker save"
 
 set -- "${1#docker.io/library/}"
 case $1 in
-python:3.13-slim | python:3.13-alpine) kind=python names=(python:3.13-{slim,alpine}) ;;
+python:3.15-slim | python:3.15-alpine) kind=python version=3.15 names=(python:3.15-{slim,alpine}) ;;
+python:3.13-slim | python:3.13-alpine) kind=python version=3.13 names=(python:3.13-{slim,alpine}) ;; # of the previous release
 node:22-slim | node:22-alpine) kind=node names=(node:22-{slim,alpine}) ;;
 golang:1.26 | golang:1.26-alpine) kind=golang names=(golang:1.26{,-alpine}) ;;
 maven:3.9-eclipse-temurin-17) kind=maven names=("$1") ;;

@@ -1,5 +1,5 @@
 # The image of all apps. It has no command, because each app runs the one in dapr.yaml.
-FROM docker.io/library/python:3.13-slim
+FROM docker.io/library/python:3.15-slim
 WORKDIR /app
 COPY requirements.txt install.py ./
 RUN PIP_NO_CACHE_DIR=1 python3 install.py
