@@ -1,6 +1,7 @@
 package dockerfile
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -40,6 +41,9 @@ type language struct {
 	// packages are those of the programs that its base image lacks, and install is the command that adds one.
 	packages []string
 	install  string
+	// base is the image for a project that names no version. It is older than that of "dapr new" where a new version
+	// often breaks existing projects. Without it, a draft has the base of "dapr new".
+	base string
 	// images matches its base images, and the packages that bring it into another image.
 	images *regexp.Regexp
 	// outputs are what its tools write on a laptop.
@@ -59,12 +63,14 @@ type steps struct {
 var languages = []language{
 	{
 		name: "python", title: "Python", add: (*steps).addPython, images: regexp.MustCompile(`python|conda`),
+		base:     fmt.Sprintf("docker.io/library/python:3.%d-slim", defaultPythonMinor),
 		programs: regexp.MustCompile(`^(python[\d.]*|uv|poetry|pipenv|uvicorn|gunicorn|flask|fastapi)$`),
 		packages: []string{"uvicorn", "gunicorn", "flask"}, install: "pip --python /app/.venv/bin/python install --no-cache-dir",
 		manifests: []string{"requirements.txt", "pyproject.toml", "Pipfile"}, outputs: []string{"**/.venv", "**/__pycache__"},
 	},
 	{
 		name: "javascript", title: "JavaScript", add: (*steps).addNode, images: regexp.MustCompile(`node|oven/bun`),
+		base:     fmt.Sprintf("docker.io/library/node:%d-slim", defaultNode),
 		programs: regexp.MustCompile(`^(node|npm|npx|yarn|pnpm|bun|nodemon|ts-node|tsx)$`),
 		packages: []string{"nodemon", "ts-node", "tsx"}, install: "npm install --no-save --no-audit --no-fund",
 		manifests: []string{"package.json"}, outputs: []string{"**/node_modules"},
@@ -75,6 +81,7 @@ var languages = []language{
 	},
 	{
 		name: "java", title: "Java", add: (*steps).addJava, images: regexp.MustCompile(`maven|gradle|temurin|jdk|jre`),
+		base:      "docker.io/library/maven:3.9-eclipse-temurin-17", // A project's Gradle or Lombok refuses a later Java than it knows.
 		programs:  regexp.MustCompile(`^(java|mvnw?|gradlew?)$`),
 		manifests: []string{"pom.xml", "build.gradle", "build.gradle.kts"}, outputs: []string{"**/target", "**/.gradle"},
 	},
@@ -143,7 +150,7 @@ func (l language) draft(app App, dir string) *Draft {
 	}
 	s.addProgram(l, dir, app.Command[0])
 	own, _ := Parse(starter.Dockerfile(l.name), "", nil) // a test parses each
-	base := own.Base
+	base := cmp.Or(l.base, own.Base)
 	if s.version != "" {
 		base = lastVersion.ReplaceAllString(base, s.version+"${1}")
 	}

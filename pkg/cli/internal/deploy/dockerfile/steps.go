@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -67,14 +66,8 @@ func (s *steps) addPython(app App, dir string) bool {
 	return true
 }
 
-var (
-	// parentRequirement matches the path of a dependency outside the project's directory.
-	parentRequirement = regexp.MustCompile(`(?m)(?:^|[\s"':])(\.\./[\w./-]*)`)
-	// pinnedPython matches a .python-version, and the one minor version that a manifest allows.
-	pinnedPython = regexp.MustCompile(`(?m)(?:\A|python(?:_version)? *= *"(?:==|~)?)(3\.\d+)[\d.*]*(?:"|\s*$)`)
-	// pythonLimit matches the first minor version that a manifest does not allow, unless that is still to come.
-	pythonLimit = regexp.MustCompile(`python *= *"[^"]*< *3\.(9|1[0-4])\b`)
-)
+// parentRequirement matches the path of a dependency outside the project's directory.
+var parentRequirement = regexp.MustCompile(`(?m)(?:^|[\s"':])(\.\./[\w./-]*)`)
 
 // poetryInstall installs the project itself only for its scripts, because that fails for one that is no package.
 func poetryInstall(dir string) string {
@@ -82,25 +75,6 @@ func poetryInstall(dir string) string {
 		return "poetry install"
 	}
 	return "poetry install --no-root"
-}
-
-// pythonVersion returns the version that a project asks for, or "". Pinned packages often have no wheel for a later one.
-func pythonVersion(app App, dir string) string {
-	manifests := textOf(dir, "pyproject.toml", "Pipfile")
-	var texts []string
-	for _, above := range Upward(dir, app.Top) {
-		texts = append(texts, textOf(above, ".python-version"))
-	}
-	for _, text := range append(texts, manifests) {
-		if match := pinnedPython.FindStringSubmatch(text); match != nil {
-			return match[1]
-		}
-	}
-	if match := pythonLimit.FindStringSubmatch(manifests); match != nil {
-		limit, _ := strconv.Atoi(match[1]) // it has only digits
-		return "3." + strconv.Itoa(limit-1)
-	}
-	return ""
 }
 
 // buildIn sets the commands of the build, and the directory in which they run. The context must be final.
@@ -114,6 +88,7 @@ func (s *steps) buildIn(dir string, commands ...string) {
 // packageFile has what a build needs of a package.json.
 type packageFile struct {
 	Workspaces any
+	Engines    struct{ Node string }
 	Scripts    struct{ Build string }
 }
 
@@ -123,6 +98,7 @@ func readPackage(dir string) (p packageFile) {
 }
 
 func (s *steps) addNode(app App, dir string) bool {
+	s.version = nodeVersion(app, dir)
 	workspace := dir
 	for _, above := range slices.Backward(Upward(dir, app.Top)) {
 		if has(above, "pnpm-workspace.yaml") || readPackage(above).Workspaces != nil {
@@ -145,6 +121,7 @@ func (s *steps) addNode(app App, dir string) bool {
 		s.tools = []string{"RUN npm install --global pnpm"}
 		s.buildIn(workspace, "pnpm install")
 	case program == "yarn" || has(workspace, "yarn.lock"):
+		s.tools = []string{"RUN command -v yarn || npm install --global yarn"} // not every version's image has it
 		s.buildIn(workspace, "yarn install")
 	case has(workspace, "package.json"):
 		s.buildIn(workspace, "npm install --no-audit --no-fund")
@@ -193,7 +170,7 @@ func (s *steps) include(name, top string) {
 	}
 }
 
-// javaVersion matches a version after that of the starter, in the settings of Maven or Gradle.
+// javaVersion matches a version after the default, in the settings of Maven or Gradle.
 var javaVersion = regexp.MustCompile(`(?:<(?:java\.version|maven\.compiler\.\w+|release)>|JavaLanguageVersion\.of\(|JavaVersion\.VERSION_|Compatibility = ['"]?)(2\d)\b`)
 
 func (s *steps) addJava(app App, dir string) bool {
