@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # The image's first, temporary server does not listen on TCP.
 pg_isready --host 127.0.0.1 --username postgres || exit
 exec psql --username postgres --dbname postgres --no-psqlrc --quiet --set ON_ERROR_STOP=1 \
