@@ -116,6 +116,7 @@ func TestRoutineLinesAreHiddenUnlessAskedFor(t *testing.T) {
 		sidecar(ended(`a1\'s`, "COMPLETED")),
 		`== DAPR == {"level":"info","msg":"` + ended("a1", "COMPLETED") + `"}`,
 		"== APP == 2026-01-31T12:00:00.000Z INFO [DurableTask, OrchestrationExecutor] a1: Returning 1 action(s)",
+		"== APP == 2026-01-31T12:00:00.000Z INFO [Workflow, OrchestrationExecutor] a1: Returning 1 action(s)",
 		"== APP == 2026-01-31 12:00:00.000 durabletask-worker INFO: a1: Orchestration completed with status: COMPLETED",
 	}
 	others := []string{
@@ -123,6 +124,7 @@ func TestRoutineLinesAreHiddenUnlessAskedFor(t *testing.T) {
 		sidecar(ended("a1", "TERMINATED")),
 		sidecar(`a firing of the job "a1" is skipped`),
 		"== APP == 2026-01-31T12:00:00.000Z ERROR [DurableTask, Worker] a1: An error occurred",
+		"== APP == 2026-01-31T12:00:00.000Z INFO [Workflow, Checkout, a1] the workflow's own line",
 		"== APP == INFO " + ended("a1", "COMPLETED"),
 	}
 	s := newTestServer(t, Options{})

@@ -48,7 +48,7 @@ var (
 	// engineRoutine matches the sidecar's line about a completed workflow, as text or JSON. A quote in the ID has a backslash.
 	engineRoutine = regexp.MustCompile(`(?:^INFO |"msg":")Workflow Actor '(?:[^'\\]|\\+.)*?': workflow completed with status 'ORCHESTRATION_STATUS_COMPLETED'`)
 	// sdkRoutine matches what the workflow workers of JavaScript and Python log for each turn and activity.
-	sdkRoutine = regexp.MustCompile(`^\S+ (?:INFO|DEBUG) \[DurableTask, |^\S+ \S+ durabletask-\w+ (?:INFO|DEBUG): `)
+	sdkRoutine = regexp.MustCompile(`^\S+ (?:INFO|DEBUG) \[(?:DurableTask, |Workflow, (?:TaskHubWorker|TaskHubClient|OrchestrationExecutor)\])|^\S+ \S+ durabletask-\w+ (?:INFO|DEBUG): `)
 )
 
 // isRoutine reports whether a line only says that the workflow engine, or its worker in an SDK, has done its usual work.
