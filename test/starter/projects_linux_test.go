@@ -51,6 +51,7 @@ func TestProjects(t *testing.T) {
 			checkSimultaneousOrders(t, m)
 			assert.NotContains(t, m.sh(t, "dapr list"), "install")
 			assert.Empty(t, run.Lines("DurableTask"))
+			assert.Empty(t, run.Lines("[Workflow, TaskHub"))
 			assert.Regexp(t, project.passed, m.sh(t, m.testCommand))
 			assert.Empty(t, run.Lines(" has changed"), "builds and tests restart no app")
 			assert.Empty(t, m.sh(t, "git -C my-shop ls-files --modified --others --exclude-standard"))

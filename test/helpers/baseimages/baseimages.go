@@ -14,9 +14,9 @@ import (
 // These are the images that have a stand-in. Those of Python, Node and Go also have their names with "-alpine".
 const (
 	Python   = "python:3.15-slim"
-	Node     = "node:22-slim"
-	Go       = "golang:1.26"
-	Maven    = "maven:3.9-eclipse-temurin-17"
+	Node     = "node:26-slim"
+	Go       = "golang:1.27"
+	Maven    = "maven:3.10-eclipse-temurin-25"
 	Dotnet   = "mcr.microsoft.com/dotnet/sdk:10.0" // without NuGet packages
 	Postgres = "postgres:17-alpine"
 	Redis    = "redis:7-alpine"

@@ -18,6 +18,13 @@ from_deps() { # PATH GROUP: prints the real path of .cache/PATH, which that grou
 	realpath -e ".cache/$1" || { echo "run .ci/deps $2" >&2; return 1; }
 }
 
+has_version() { # PATTERN COMMAND...: prints the first line of the command's output, which must have the tag's version
+	local line
+	line=$("${@:2}" | sed -n 1p) && echo "$line" && [[ $line =~ $1 ]] && return
+	echo "the stand-in for ${names[0]} needs that version in PATH, but \"${*:2}\" prints: $line" >&2
+	return 1
+}
+
 copy() { # DIRECTORY TARGET [EXCLUDED PATTERN]...: copies a directory into the image, and follows its links
 	local excluded=("${@:3}")
 	mkdir -p "$root$2"
@@ -65,7 +72,7 @@ python_image() { # conda-forge's interpreter finds its libraries relative to its
 	variables+=(LANG=C.UTF-8 PIP_NO_INDEX=1 PIP_FIND_LINKS=/packages)
 }
 
-node_inputs() { node --version && npm --version && from_deps starter/npm starter; }
+node_inputs() { has_version '^v26\.' node --version && npm --version && from_deps starter/npm starter; }
 node_image() {
 	local npm
 	npm=$(realpath "$(command -v npm)")
@@ -79,7 +86,7 @@ node_image() {
 	variables+=(npm_config_offline=true npm_config_update_notifier=false npm_config_cache=/packages "npm_config_registry=$(npm config get registry)")
 }
 
-golang_inputs() { go version && cat $templates/go/go.{mod.txt,sum} && grep -rhoP '^\t(\w+ )?\K"[\w./-]+"$' $templates/go --include '*.go' | sort -u; }
+golang_inputs() { has_version 'go1\.27\b' go version && cat $templates/go/go.{mod.txt,sum} && grep -rhoP '^\t(\w+ )?\K"[\w./-]+"$' $templates/go --include '*.go' | sort -u; }
 golang_image() {
 	local settings=(CGO_ENABLED=0 GOTOOLCHAIN=local 'GOFLAGS=-trimpath -buildvcs=false -gcflags=all=-dwarf=false')
 	copy "$(go env GOROOT)" /usr/local/go ./test ./api ./doc ./misc ./src/cmd testdata '*_test.go' '*.syso'
@@ -97,7 +104,10 @@ golang_image() {
 	fields='"WorkingDir": "/go",'
 }
 
-maven_inputs() { realpath "$(command -v javac)" "$(command -v mvn)" && javac --version && from_deps starter/maven starter; }
+maven_inputs() {
+	realpath "$(command -v javac)" "$(command -v mvn)" && has_version ' 25\b' javac --version &&
+		has_version ' 3\.10\.' mvn --batch-mode --version && from_deps starter/maven starter
+}
 maven_image() {
 	local javac mvn
 	javac=$(realpath "$(command -v javac)")
@@ -175,9 +185,9 @@ set -- "${1#docker.io/library/}"
 case $1 in
 python:3.15-slim | python:3.15-alpine) kind=python version=3.15 names=(python:3.15-{slim,alpine}) ;;
 python:3.13-slim | python:3.13-alpine) kind=python version=3.13 names=(python:3.13-{slim,alpine}) ;; # of the previous release
-node:22-slim | node:22-alpine) kind=node names=(node:22-{slim,alpine}) ;;
-golang:1.26 | golang:1.26-alpine) kind=golang names=(golang:1.26{,-alpine}) ;;
-maven:3.9-eclipse-temurin-17) kind=maven names=("$1") ;;
+node:26-slim | node:26-alpine) kind=node names=(node:26-{slim,alpine}) ;;
+golang:1.27 | golang:1.27-alpine) kind=golang names=(golang:1.27{,-alpine}) ;;
+maven:3.10-eclipse-temurin-25) kind=maven names=("$1") ;;
 mcr.microsoft.com/dotnet/sdk:10.0) kind=dotnet names=("$1") ;;
 postgres:17-alpine) kind=postgres names=("$1") ;;
 redis:7-alpine) kind=redis names=("$1") ;;

@@ -18,19 +18,19 @@ type language struct {
 
 var languages = map[string]language{
 	"python": {
-		title: "Python", needs: "Python 3.11", runner: "pytest", testDir: "tests",
+		title: "Python", needs: "Python 3.15", runner: "pytest", testDir: "tests",
 		testCommand: "DIR/.venv/bin/python -m pytest DIR",
 	},
 	"javascript": {
-		title: "JavaScript", needs: "Node.js 20.12", runner: "node", testDir: "tests",
+		title: "JavaScript", needs: "Node.js 26", runner: "node", testDir: "tests",
 		testCommand: "npm test --prefix DIR",
 	},
 	"go": {
-		title: "Go", needs: "Go 1.26.4", runner: "go", testDir: "tests",
+		title: "Go", needs: "Go 1.27", runner: "go", testDir: "tests",
 		testCommand: "go test -C DIR -count=1 ./tests", // Go's cache does not know that the tests depend on the apps.
 	},
 	"java": {
-		title: "Java", needs: "Maven, and Java 17", runner: "junit", testDir: "tests/src/test/java/shop",
+		title: "Java", needs: "Maven 3.10, and Java 25", runner: "junit", testDir: "tests/src/test/java/shop",
 		testCommand: "mvn -f DIR test",
 	},
 	"csharp": {

@@ -3,7 +3,7 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>4.2.0</version>
+    <version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>com.example.shop</groupId>
@@ -16,7 +16,7 @@
     <module>tests</module>
   </modules>
   <properties>
-    <java.version>17</java.version>
-    <dapr.version>1.17.1</dapr.version>
+    <java.version>25</java.version>
+    <dapr.version>1.19.0</dapr.version>
   </properties>
 </project>

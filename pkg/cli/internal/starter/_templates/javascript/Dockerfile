@@ -1,5 +1,5 @@
 # The image of all apps. It has no command, because each app runs the one in dapr.yaml.
-FROM docker.io/library/node:22-slim
+FROM docker.io/library/node:26-slim
 WORKDIR /app
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --no-audit --no-fund --ignore-scripts && npm cache clean --force

@@ -21,7 +21,7 @@ async function save(key, value) {
   if (error) throw error; // The SDK does not throw it.
 }
 
-// If a handler of Express throws, its event is delivered again. The SDK's DaprServer would acknowledge it.
+// If a handler throws, its event is delivered again.
 app.get("/dapr/subscribe", (req, res) => res.json([{ pubsubname: "pubsub", topic: "sales", route: "/sales" }]));
 
 // Calls and events can arrive twice. Both handlers write under the order's ID, so a repeat changes nothing.

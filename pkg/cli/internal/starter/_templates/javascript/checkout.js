@@ -1,11 +1,9 @@
 // The workflow of an order, and its activities.
 
 import { DaprClient, HttpMethod, LogLevel, WorkflowRuntime } from "@dapr/dapr";
-import { inTrace } from "./tracing.js";
 
 /** @import { WorkflowActivityContext, WorkflowContext } from "@dapr/dapr" */
-/** @import { Trace } from "./tracing.js" */
-/** @typedef {{ item: string, total: number, trace?: Trace }} Order */
+/** @typedef {{ item: string, total: number }} Order */
 /** @typedef {{ orderId: string, item: string, total: number }} Sale */
 
 const APPROVAL_LIMIT = 1000;
@@ -19,10 +17,10 @@ export const dapr = new DaprClient({ logger: { level: LogLevel.Warn } });
  * @param {Order} order
  * @returns {AsyncGenerator<unknown, string>}
  */
-async function* checkout(ctx, { item, total, trace }) {
+async function* checkout(ctx, { item, total }) {
   const orderId = ctx.getWorkflowInstanceId();
   if (total > APPROVAL_LIMIT) {
-    if (!ctx.isReplaying()) console.log(`Order ${orderId} needs an approval`);
+    ctx.logger.info(`Order ${orderId} needs an approval`); // silent during a replay
     ctx.setCustomStatus("waits for the event approval"); // The SDK does not record the name.
     const approval = ctx.waitForExternalEvent("approval");
     const first = yield ctx.whenAny([approval, ctx.createTimer(THREE_DAYS)]);
@@ -31,32 +29,32 @@ async function* checkout(ctx, { item, total, trace }) {
   }
 
   const sale = { orderId, item, total };
-  yield ctx.callActivity("Charge", { sale, trace });
-  yield ctx.callActivity("Announce", { sale, trace });
+  yield ctx.callActivity("Charge", sale);
+  yield ctx.callActivity("Announce", sale);
   return "paid";
 }
 
 /**
  * An activity can run twice, so the order's ID is the key of its charge. config.yaml sets the retries.
  * @param {WorkflowActivityContext} ctx
- * @param {{ sale: Sale, trace?: Trace }} input
+ * @param {Sale} sale
  */
-async function charge(ctx, { sale, trace }) {
-  await inTrace(trace, () => dapr.invoker.invoke("billing", `charges/${sale.orderId}`, HttpMethod.PUT, sale));
+async function charge(ctx, sale) {
+  await dapr.invoker.invoke("billing", `charges/${sale.orderId}`, HttpMethod.PUT, sale);
 }
 
 /**
  * @param {WorkflowActivityContext} ctx
- * @param {{ sale: Sale, trace?: Trace }} input
+ * @param {Sale} sale
  */
-async function announce(ctx, { sale, trace }) {
-  const { error } = await inTrace(trace, () => dapr.pubsub.publish("pubsub", "sales", sale));
+async function announce(ctx, sale) {
+  const { error } = await dapr.pubsub.publish("pubsub", "sales", sale);
   if (error) throw error; // The SDK does not throw it.
 }
 
 // The SDK logs several lines for each step of a workflow, and has no setting for that.
 const { info } = console;
-console.info = (...args) => String(args[0]).includes("[DurableTask, ") || info(...args);
+console.info = (...args) => /\[Workflow, (TaskHub|OrchestrationExecutor)/.test(args[0]) || info(...args);
 
 export const runtime = new WorkflowRuntime()
   .registerWorkflowWithName("Checkout", checkout)

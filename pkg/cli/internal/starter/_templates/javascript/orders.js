@@ -1,6 +1,6 @@
 // Takes orders, and runs a workflow for each.
 
-import { currentTrace } from "./tracing.js";
+import "./tracing.js";
 import { DaprWorkflowClient, WorkflowRuntimeStatus } from "@dapr/dapr";
 import express from "express";
 import { requireSidecar } from "./access.js";
@@ -22,8 +22,7 @@ app.post("/orders", async (req, res) => {
     return res.status(202).json({ id, note: "This order exists already. Give a new order another id." });
   }
   try {
-    // Unlike DaprWorkflowClient, this client uses HTTP, and so continues the request's trace.
-    await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total, trace: currentTrace() }, id);
+    await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total }, id);
   } catch (error) {
     // 409 says that an earlier request has started the order. The SDK has the status only in its message.
     if (!String(error).endsWith('"status":409}')) throw error;

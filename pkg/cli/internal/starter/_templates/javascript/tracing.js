@@ -11,21 +11,3 @@ if (!hasSidecar) throw new Error("This app has no sidecar: start with dapr run -
 context.setGlobalContextManager(new AsyncLocalStorageContextManager());
 propagation.setGlobalPropagator(new W3CTraceContextPropagator());
 new HttpInstrumentation().enable();
-
-/** @typedef {{ traceparent?: string }} Trace */
-
-/** The SDK gives an activity no trace context, so this one travels in the workflow's input. @returns {Trace} */
-export function currentTrace() {
-  const trace = {};
-  propagation.inject(context.active(), trace);
-  return trace;
-}
-
-/**
- * @template T
- * @param {Trace | undefined} trace
- * @param {() => T} work
- */
-export function inTrace(trace, work) {
-  return context.with(propagation.extract(context.active(), trace), work);
-}

@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-OLDEST_PYTHON = (3, 11)
+OLDEST_PYTHON = (3, 15)
 PROGRAMS = Path(".venv", "Scripts" if os.name == "nt" else "bin")
 
 
@@ -19,7 +19,7 @@ def run(*command: str | Path) -> None:
 
 if not shutil.which("pip", path=PROGRAMS):
     if sys.version_info < OLDEST_PYTHON:
-        sys.exit(f"{sys.executable} is too old: name Python 3.11 or later in dapr.yaml")
+        sys.exit(f"{sys.executable} is too old: name Python 3.15 or later in dapr.yaml")
     print("Installing requirements.txt into .venv", flush=True)
     run(sys.executable, "-m", "venv", ".venv")
 run(PROGRAMS / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r", "requirements.txt")

@@ -39,7 +39,8 @@ def place_order(order: NewOrder) -> dict[str, str]:
     try:
         workflows.schedule_new_workflow(checkout, input=order, instance_id=order.id)
     except grpc.RpcError as error:
-        if error.code() != grpc.StatusCode.ALREADY_EXISTS:  # A simultaneous request may have started the order.
+        # A simultaneous request may have started the order.
+        if not isinstance(error, grpc.Call) or error.code() != grpc.StatusCode.ALREADY_EXISTS:
             raise
     return {"id": order.id}
 

@@ -27,7 +27,7 @@ public class Checkout implements Workflow {
         ctx.getLogger().info("Order {} needs an approval", ctx.getInstanceId()); // silent during a replay
         try {
           ctx.waitForExternalEvent("approval", Duration.ofDays(3), Boolean.class).await();
-        } catch (TaskCanceledException timeout) {
+        } catch (TaskCanceledException _) {
           ctx.complete("expired");
           return;
         }

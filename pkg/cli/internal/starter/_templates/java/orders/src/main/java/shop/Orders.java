@@ -63,7 +63,7 @@ public class Orders {
       // Unlike DaprWorkflowClient, the HTTP API continues the request's trace.
       sidecar.post().uri("/v1.0/workflows/dapr/Checkout/start?instanceID={id}", id)
           .header("traceparent", traceparent).body(order).retrieve().toBodilessEntity();
-    } catch (HttpClientErrorException.Conflict duplicate) {
+    } catch (HttpClientErrorException.Conflict _) {
       // An earlier request has started the order.
     }
     sidecar.post().uri("/v1.0/state/statestore").header("traceparent", traceparent)
