@@ -45,6 +45,8 @@ CHECK := $(RUN) ./test/check
 LINT := .ci/golangci-lint
 RUFF := .cache/python/ruff/bin/ruff
 TY   := .cache/python/ruff/bin/ty
+# The package "typescript" beside this one is version 6, which typescript-eslint needs.
+TSC  := test/dashboard/node_modules/typescript7/bin/tsc
 HUGO := .cache/bin/hugo
 
 # The licences of all modules that the programs link.
@@ -184,7 +186,7 @@ lint: lint-samples lint-starter ## run golangci-lint, shellcheck, actionlint, ES
 	git ls-files -z -- .ci '*.sh' | xargs -0 shellcheck
 	PATH="$$PATH:$(CURDIR)/.cache/bin" actionlint
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js pkg/cli/dashboard/assets test/dashboard
-	test/dashboard/node_modules/.bin/tsc --checkJs --project test/dashboard
+	$(TSC) --checkJs --project test/dashboard
 	$(RUFF) check test/sdks/python
 	$(RUFF) check --no-cache --config test/sdks/python/ruff.toml test/bench
 	$(RUFF) format --diff test/sdks/python
@@ -196,17 +198,17 @@ lint: lint-samples lint-starter ## run golangci-lint, shellcheck, actionlint, ES
 # The checkout sample has the files of "dapr test init". test/docs compiles the one for Java with all warnings.
 SETUPS       := samples/checkout/tests
 TYPED_PYTHON := $(SETUPS) samples/agent samples/patterns test/regressions test/dashboard/testdata
-TY_CHECK     := $(TY) check --error-on-warning --python-version 3.11 --extra-search-path .cache/python/pytest/lib/*/site-packages
+TY_CHECK     := $(TY) check --error-on-warning --extra-search-path .cache/python/pytest/lib/*/site-packages
 lint-samples:
 	@.ci/deps lint
 	$(RUFF) check --no-cache --config test/sdks/python/ruff.toml --extend-select ANN --ignore ANN401 $(TYPED_PYTHON)
 	$(RUFF) format --no-cache --config test/sdks/python/ruff.toml --diff $(TYPED_PYTHON)
-	$(TY_CHECK) --python .cache/python/agents --extra-search-path $(SETUPS) $(SETUPS)
+	$(TY_CHECK) --python-version 3.10 --python .cache/python/agents --extra-search-path $(SETUPS) $(SETUPS)
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path samples/agent/tests samples/agent
 	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns test/regressions test/dashboard/testdata
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts test/regressions test/sdks/javascript
-	test/dashboard/node_modules/.bin/tsc --project test/docs
-	test/dashboard/node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext \
+	$(TSC) --project test/docs
+	$(TSC) --noEmit --checkJs --strict --skipLibCheck --module nodenext \
 		--typeRoots test/docs/node_modules/@types --types node $(SETUPS)/*.mjs test/regressions/*.mjs
 	$(SETTINGS) go vet -C $(SETUPS)
 	! gofmt -l $(SETUPS) | grep .
@@ -219,7 +221,7 @@ lint-starter:
 	$(RUFF) format --no-cache --config test/sdks/python/ruff.toml --diff $(STARTER)/python
 	$(TY_CHECK) --python .cache/python/starter --extra-search-path $(STARTER)/python --extra-search-path $(SETUPS) $(STARTER)/python
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(STARTER)/javascript
-	test/dashboard/node_modules/.bin/tsc --project test/starter/jsconfig.json
+	$(TSC) --project test/starter/jsconfig.json
 	! gofmt -l $(STARTER)/go | grep .
 
 # The demo needs no daprd-all. A dapr without a payload installs the programs beside it.

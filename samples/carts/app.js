@@ -50,7 +50,7 @@ await server.actor.init();
 await server.actor.registerActor(Cart);
 await server.actor.registerActor(Till);
 
-// The SDK has no methods for jobs. A job arrives as a POST of /job/NAME.
+// A job arrives as a POST of /job/NAME.
 const report = async () => console.log(`Takings so far: ${await till.total()}`);
 await server.invoker.listen("job/report", report, { method: HttpMethod.POST });
 await server.start();

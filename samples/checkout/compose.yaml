@@ -48,7 +48,7 @@ x-listener: &listener
 services:
   shop-1: &shop
     <<: *app
-    image: node:22-alpine
+    image: node:26-alpine
     command: node shop/app.mjs
     environment: {<<: *token, DAPR_HTTP_ENDPOINT: "http://shop-1-dapr:3500", DAPR_GRPC_ENDPOINT: "shop-1-dapr:50001"}
     depends_on: {shop-1-dapr: {condition: service_healthy}}
@@ -66,7 +66,7 @@ services:
 
   payment-1: &payment
     <<: *app
-    image: python:3.13-alpine
+    image: python:3.15-alpine
     command: python3 -u payment/app.py
     environment: {<<: [*token, *listener], DAPR_HTTP_ENDPOINT: "http://payment-1-dapr:3500"}
   payment-1-dapr:
@@ -84,7 +84,7 @@ services:
 
   prices:
     <<: *app
-    image: golang:1.26-alpine
+    image: golang:1.27-alpine
     command: go run prices/main.go
     environment: *listener
   prices-dapr:

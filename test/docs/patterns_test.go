@@ -19,7 +19,7 @@ func TestPatterns(t *testing.T) {
 	// A developer may have installed the sample's own packages, which the copy would then use.
 	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, "typescript", "node_modules")))
 	p.addSDKs(t)
-	tsc, err := filepath.Abs(filepath.Join(root, "test", "dashboard", "node_modules", ".bin", "tsc"))
+	tsc, err := filepath.Abs(filepath.Join(root, "test", "dashboard", "node_modules", "typescript7", "bin", "tsc"))
 	require.NoError(t, err)
 	require.FileExists(t, tsc, "run make deps")
 	sh := func(t *testing.T, script string) string {

@@ -9,12 +9,12 @@ import { setTimeout as sleep } from "node:timers/promises";
  * @typedef {{via: string, count: number, wave: number, startMs: number, gapMs: number, steps: number, operation: string,
  *   bids: number[], width: number, bytes: number, latencyMs: number, declines: boolean}} Flow
  * @typedef {Flow & {id: string, step: number}} Order
- * @typedef {import("../docs/node_modules/@dapr/dapr/index.js").WorkflowContext} Context
+ * @typedef {import("../sdks/javascript/node_modules/@dapr/dapr/index.js").WorkflowContext} Context
  */
 
-// The SDK is installed for the pages of the manual.
-const load = createRequire(new URL("../docs/", import.meta.url));
-/** @type {typeof import("../docs/node_modules/@dapr/dapr/index.js")} */
+// Existing apps have the SDK 3.18.
+const load = createRequire(new URL("../sdks/javascript/", import.meta.url));
+/** @type {typeof import("../sdks/javascript/node_modules/@dapr/dapr/index.js")} */
 const dapr = load("@dapr/dapr");
 
 const { APP_PORT, BACKLOG, DAPR_HTTP_PORT, FLOWS = "", NOTES = "" } = process.env;

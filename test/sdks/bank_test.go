@@ -7,8 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,22 +143,19 @@ spec:
 func withEachBankWorker(t *testing.T, onFailure string, test func(*shop, *bank)) {
 	t.Helper()
 	tier.Second(t, "needs the SDKs of four languages")
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/bank.mjs")
-	require.NoError(t, err)
-	require.FileExists(t, script) // for the cache of the go command
 	activities := strings.Fields("send price notify reserve release charge refund ship recall check buy index install verify")
 	process := func(command ...string) func(*shop, string) {
 		return func(s *shop, bankURL string) { s.deploy(append(command, activities...), "BANK="+bankURL) }
 	}
 	for name, work := range map[string]func(*shop, string){
-		"python": process(python(t, "1.19", "bank.py")...), "javascript": process(node, script),
-		"java": process(javaapp.Compile(t, "java").Command("Bank")...), "go": workInGo, "dotnet": workInDotNet,
+		"python":          process(python(t, "1.19", "bank.py")...),
+		"javascript-3.18": process(javascript(t, "3.18", "bank.mjs")...),
+		"javascript-3.19": process(javascript(t, "3.19", "bank.mjs")...),
+		"java":            process(javaapp.Compile(t, "java").Command("Bank")...), "go": workInGo, "dotnet": workInDotNet,
 	} {
 		t.Run(name, func(t *testing.T) {
 			retries := ""
-			if name == "javascript" { // It has no retry policies.
+			if strings.HasPrefix(name, "javascript") { // The SDK 3.18 has no retry policies.
 				retries = "{maxAttempts: 2, interval: 10ms}"
 			}
 			s := &shop{t: t, app: newWorld(t).newApp("shop", "", rig.Given{Config: fmt.Sprintf(bankConfig, retries, onFailure)})}

@@ -116,19 +116,15 @@ func (s *shop) check(code int, args ...string) (report, status string) {
 func TestCheckFindsChangedSteps(t *testing.T) {
 	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/orders.mjs")
-	require.NoError(t, err)
-	require.FileExists(t, script) // for the cache of the go command
 	for name, sdk := range map[string]struct {
 		command []string
 		// waits is in the history of an instance that has run its activities.
 		waits, fix string
 	}{
-		"go":         {nil, "timerCreated", "ctx.IsPatched"},
-		"python":     {python(t, "1.19", "orders.py"), "timerCreated", "ctx.is_patched"},
-		"javascript": {[]string{node, script}, `"taskScheduledId":3`, "under another name"},
+		"go":              {nil, "timerCreated", "ctx.IsPatched"},
+		"python":          {python(t, "1.19", "orders.py"), "timerCreated", "ctx.is_patched"},
+		"javascript-3.18": {javascript(t, "3.18", "orders.mjs"), `"taskScheduledId":3`, "under another name"},
+		"javascript-3.19": {javascript(t, "3.19", "orders.mjs"), `"taskScheduledId":3`, "ctx.isPatched"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -4,6 +4,7 @@ package sdks
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -96,4 +97,18 @@ func python(t *testing.T, name, script string, args ...string) []string {
 	require.NoError(t, err)
 	// -B writes no bytecode into the repository, and -u does not buffer the output.
 	return append([]string{installed(t, "python/"+name+"/bin/python"), "-B", "-u", script}, args...)
+}
+
+// javascript returns the command that runs a script with the SDK 3.18 or 3.19, whose workflow engines share no code.
+func javascript(t *testing.T, version, script string) []string {
+	t.Helper()
+	env, err := exec.LookPath("env")
+	require.NoError(t, err)
+	project, err := filepath.Abs(map[string]string{"3.18": "javascript/package.json", "3.19": "../docs/package.json"}[version])
+	require.NoError(t, err)
+	script, err = filepath.Abs(filepath.Join("javascript", script))
+	require.NoError(t, err)
+	require.FileExists(t, project) // for the cache of the go command
+	require.FileExists(t, script)
+	return []string{env, "SDK_PROJECT=" + project, "node", script}
 }

@@ -30,12 +30,12 @@ spec: {workflow: {activityRetries: [{maxAttempts: 3, interval: 500ms}], onFailur
 func TestOrdersGoOnAfterAnOutage(t *testing.T) {
 	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/outage.mjs")
-	require.NoError(t, err)
-	require.FileExists(t, script) // for the cache of the go command
-	workers := map[string][]string{"python": python(t, "1.19", "outage.py"), "javascript": {node, script}, "java": javaapp.Compile(t, "java").Command("Outage")}
+	workers := map[string][]string{
+		"python":          python(t, "1.19", "outage.py"),
+		"javascript-3.18": javascript(t, "3.18", "outage.mjs"),
+		"javascript-3.19": javascript(t, "3.19", "outage.mjs"),
+		"java":            javaapp.Compile(t, "java").Command("Outage"),
+	}
 	for name, worker := range workers {
 		t.Run(name, func(t *testing.T) {
 			const orders = 200

@@ -3,7 +3,6 @@ package sdks
 import (
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -57,12 +56,12 @@ func (r *tillReplica) book(id string) rig.Answer {
 func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/till.mjs")
-	require.NoError(t, err)
-	require.FileExists(t, script) // for the cache of the go command
-	apps := map[string][]string{"python": python(t, "1.19", "till.py"), "javascript": {node, script}, "java": javaapp.Compile(t, "java").Command("Till")}
+	apps := map[string][]string{
+		"python":          python(t, "1.19", "till.py"),
+		"javascript-3.18": javascript(t, "3.18", "till.mjs"),
+		"javascript-3.19": javascript(t, "3.19", "till.mjs"),
+		"java":            javaapp.Compile(t, "java").Command("Till"),
+	}
 	for name, command := range apps {
 		t.Run(name, func(t *testing.T) {
 			m, store := rig.NewMachine(t), rig.ActorStore("redis", "redisHost", servers.Redis(t))
@@ -86,7 +85,7 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 			first.app.Kill()
 			first.startApp()
 			first.startSidecar()
-			if name == "javascript" { // the others accept the deactivation of an actor that they do not have
+			if strings.HasPrefix(name, "javascript") { // the others accept the deactivation of an actor that they do not have
 				// No reset has succeeded on this sidecar, so it must recognize the SDK by other means.
 				require.NoError(t, os.WriteFile(down, nil, 0o600))
 				first.book("failing").IsError(t, http.StatusInternalServerError, "ERR_ACTOR_INVOKE_METHOD", "failed to activate")
@@ -95,7 +94,7 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 			first.book("restarted").Is(t, http.StatusOK, "3")
 			first.book("failing").Is(t, http.StatusOK, "3")
 			require.True(t, first.app.Running())
-			if name == "javascript" {
+			if strings.HasPrefix(name, "javascript") {
 				paid, err := os.ReadFile(payouts)
 				require.NoError(t, err)
 				require.Equal(t, "survived:1 restarted:1 failing:1 survived:2 restarted:2 failing:2", strings.Join(strings.Fields(string(paid)), " "))
@@ -107,20 +106,22 @@ func TestAnActorThatReturnsAfterItsSidecarsCrash(t *testing.T) {
 func TestAJavaScriptActorWhoseHooksNeedItsMethod(t *testing.T) {
 	tier.Second(t, "needs the JavaScript SDK")
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/feed.mjs")
-	require.NoError(t, err)
-	require.FileExists(t, script) // for the cache of the go command
+	for _, version := range []string{"3.18", "3.19"} {
+		t.Run(version, func(t *testing.T) { checkHooksThatNeedAMethod(t, javascript(t, version, "feed.mjs")) })
+	}
+}
+
+func checkHooksThatNeedAMethod(t *testing.T, command []string) {
+	t.Helper()
 	m, store := rig.NewMachine(t), rig.ActorStore("redis", "redisHost", servers.Redis(t))
 	ids := []string{"closes", "closes-loads", "closes-timer", "post", "closes-post-1", "closes-post-2"}
-	first := newTillReplica(m, store, []string{node, script})
+	first := newTillReplica(m, store, command)
 	for _, id := range ids {
 		first.book(id).Is(t, http.StatusOK, "1")
 	}
 	first.Kill()
 	first.app.Kill()
-	second := newTillReplica(m, store, []string{node, script})
+	second := newTillReplica(m, store, command)
 	for _, id := range ids {
 		second.book(id).Is(t, http.StatusOK, "2")
 	}

@@ -2,7 +2,6 @@ package sdks
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,11 +23,12 @@ func TestARollbackHealsEveryInstance(t *testing.T) {
 	t.Parallel()
 	bin, err := checkPrograms()
 	require.NoError(t, err)
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/orders.mjs")
-	require.NoError(t, err)
-	for name, command := range map[string][]string{"go": {filepath.Join(bin, "orders")}, "python": python(t, "1.19", "orders.py"), "javascript": {node, script}} {
+	for name, command := range map[string][]string{
+		"go":              {filepath.Join(bin, "orders")},
+		"python":          python(t, "1.19", "orders.py"),
+		"javascript-3.18": javascript(t, "3.18", "orders.mjs"),
+		"javascript-3.19": javascript(t, "3.19", "orders.mjs"),
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newShop(t, rig.Given{Config: emptyConfiguration})

@@ -2,13 +2,10 @@ package sdks
 
 import (
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
@@ -18,13 +15,10 @@ import (
 func TestANewWorkflowWithRandomInputsOutlastsTwoDeployments(t *testing.T) {
 	tier.Second(t, "needs the SDKs of two languages")
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	scripts, err := filepath.Abs("javascript")
-	require.NoError(t, err)
 	for name, code := range map[string]struct{ old, released []string }{
-		"python":     {python(t, "1.19", "orders.py"), python(t, "1.19", "stamps.py")},
-		"javascript": {[]string{node, filepath.Join(scripts, "orders.mjs")}, []string{node, filepath.Join(scripts, "stamps.mjs")}},
+		"python":          {python(t, "1.19", "orders.py"), python(t, "1.19", "stamps.py")},
+		"javascript-3.18": {javascript(t, "3.18", "orders.mjs"), javascript(t, "3.18", "stamps.mjs")},
+		"javascript-3.19": {javascript(t, "3.19", "orders.mjs"), javascript(t, "3.19", "stamps.mjs")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,12 +1,10 @@
 package sdks
 
 import (
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
@@ -17,16 +15,17 @@ import (
 func TestAWorkflowRetriesAndCatchesATimeout(t *testing.T) {
 	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	require.NoError(t, err)
-	script, err := filepath.Abs("javascript/orders.mjs")
-	require.NoError(t, err)
 	s := newShop(t, rig.Given{Config: `apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: config}
 spec: {workflow: {activityTimeout: 300ms, maxConcurrentActivityInvocations: 1, globalMaxConcurrentActivityInvocations: 1}}
 `})
-	for id, command := range map[string][]string{"go": {filepath.Join(s.bin, "orders")}, "python": python(t, "1.19", "orders.py"), "javascript": {node, script}} {
+	for id, command := range map[string][]string{
+		"go":              {filepath.Join(s.bin, "orders")},
+		"python":          python(t, "1.19", "orders.py"),
+		"javascript-3.18": javascript(t, "3.18", "orders.mjs"),
+		"javascript-3.19": javascript(t, "3.19", "orders.mjs"),
+	} {
 		s.deploy(command)
 		s.start("persist", id, "", id, "executionCompleted")
 		assert.Regexp(t, `retried (task failed with an error: )?ActivityTimeout`, s.get(id, ""))

@@ -6,7 +6,7 @@ const mostWithoutApproval = 10; // items
 const approvalSeconds = 3 * 24 * 60 * 60;
 const attempts = 30;
 
-// The input is the whole event, because the SDK passes on no trace. The output goes to the topic "orders": see config.yaml.
+// The input is the whole event, so that each step can forward its trace. The output goes to the topic "orders": see config.yaml.
 export async function* order(ctx, { data, traceparent }) {
   const order = { count: 1, ...data, traceparent };
   if (!order.item || !Number.isInteger(order.count) || order.count < 1) throw new Error("an order needs an item, and a count of 1 or more");

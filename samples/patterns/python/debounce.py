@@ -12,7 +12,7 @@ def index(ctx: WorkflowActivityContext, version: int) -> None:
     print("indexed the version", version, "of", ctx.workflow_id)
 
 
-def reindex(ctx: DaprWorkflowContext, _: None) -> Generator[Any, Any, None]:
+def reindex(ctx: DaprWorkflowContext, _: None) -> Generator[Any, Any]:
     version = yield ctx.wait_for_external_event("changed")
     try:
         while True:

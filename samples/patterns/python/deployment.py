@@ -16,7 +16,7 @@ def verify(_: WorkflowActivityContext, release: dict[str, str]) -> None:
     print("verified", release["version"], "in", release["environment"])
 
 
-def deploy(ctx: DaprWorkflowContext, release: dict[str, str]) -> Generator[Any, Any, None]:
+def deploy(ctx: DaprWorkflowContext, release: dict[str, str]) -> Generator[Any, Any]:
     yield ctx.call_activity(install, input=release, retry_policy=RETRY)
     yield ctx.create_timer(timedelta(minutes=10))
     yield ctx.call_activity(verify, input=release)

@@ -11,7 +11,7 @@ def buy(ctx: WorkflowActivityContext, items: list[str]) -> None:
     print("bought", items, "for", ctx.workflow_id)
 
 
-def cart(ctx: DaprWorkflowContext, items: list[str] | None) -> Generator[Any, Any, None]:
+def cart(ctx: DaprWorkflowContext, items: list[str] | None) -> Generator[Any, Any]:
     items = items or []
     command = yield ctx.wait_for_external_event("command")
     if "add" in command:

@@ -82,11 +82,11 @@ export default async ({ page, home, open, follow, done, check, dapr, start, unti
   await page.locator("details.lane", { hasText: "2 attempts" }).waitFor();
 
   await open("logs?id=bank");
-  const routine = page.locator(".log p", { hasText: /STATUS_COMPLETED|INFO \[DurableTask/ });
+  const routine = page.locator(".log p", { hasText: /STATUS_COMPLETED|INFO \[Workflow, TaskHub/ });
   await page.locator(".log p", { hasText: "STATUS_FAILED" }).first().waitFor();
   assert.equal(await routine.count(), 0);
   await follow(page.getByLabel("Routine lines"));
   await routine.filter({ hasText: "STATUS_COMPLETED" }).first().waitFor();
-  await routine.filter({ hasText: "DurableTask" }).first().waitFor();
+  await routine.filter({ hasText: "TaskHubWorker" }).first().waitFor();
   await stop();
 };

@@ -8,7 +8,7 @@ from typing import Any
 from dapr.clients import DaprClient
 from dapr.ext.workflow import DaprWorkflowContext, RetryPolicy, WorkflowActivityContext, WorkflowRuntime
 
-Steps = Generator[Any, Any, None]
+Steps = Generator[Any, Any]
 runtime = WorkflowRuntime()
 prices: dict[str, int] = {}
 

@@ -4,7 +4,7 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.4.6</version>
+    <version>3.5.16</version> <!-- this dapr-spring-boot-starter is for Spring Boot 3 -->
     <relativePath/>
   </parent>
   <groupId>tests</groupId>
@@ -14,22 +14,22 @@
     <dependency>
       <groupId>io.dapr</groupId>
       <artifactId>dapr-sdk</artifactId>
-      <version>1.17.1</version>
+      <version>1.19.0</version>
     </dependency>
     <dependency>
       <groupId>io.dapr</groupId>
       <artifactId>dapr-sdk-autogen</artifactId>
-      <version>1.17.1</version>
+      <version>1.19.0</version>
     </dependency>
     <dependency>
       <groupId>io.dapr</groupId>
       <artifactId>dapr-sdk-workflows</artifactId>
-      <version>1.17.1</version>
+      <version>1.19.0</version>
     </dependency>
     <dependency>
       <groupId>io.dapr</groupId>
       <artifactId>durabletask-client</artifactId>
-      <version>1.17.1</version>
+      <version>1.19.0</version>
     </dependency>
     <dependency>
       <groupId>io.dapr</groupId>

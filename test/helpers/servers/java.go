@@ -65,7 +65,8 @@ const cassandraLog = `<configuration>
 // Cassandra starts an Apache Cassandra server and returns its address, host:port. Without a port for JMX, it opens none.
 func Cassandra(tb testing.TB) string {
 	tb.Helper()
-	java, libraries := find(tb, "java"), Jars(tb, "cassandra")
+	java := filepath.Join(Jars(tb, "cassandra-jdk"), "bin", "java") // it does not start on a current JDK
+	libraries := Jars(tb, "cassandra")
 	return start(tb, "", func(dir, port string) *exec.Cmd {
 		args := append(JavaOptions(filepath.Join(libraries, "*"), dir), "-javaagent:"+filepath.Join(libraries, "jamm.jar"),
 			"-Dcassandra.config=file://"+writeFile(tb, dir, "cassandra.yaml", fmt.Sprintf(cassandraSettings, port, FreePort(tb))),

@@ -3,8 +3,8 @@ import { createRequire } from "node:module";
 
 /** @typedef {import("../../docs/node_modules/@dapr/dapr/index.js").WorkflowContext} Context */
 
-// The SDK is installed for the pages of the manual.
-const { WorkflowRuntime } = createRequire(new URL("../../docs/", import.meta.url))("@dapr/dapr");
+// The test chooses the version of the SDK.
+const { WorkflowRuntime } = createRequire(process.env.SDK_PROJECT)("@dapr/dapr");
 
 const pauseSeconds = 0.01;
 

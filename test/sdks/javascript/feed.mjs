@@ -1,8 +1,8 @@
 // An actor whose hooks need a field that only its method sets. The words of its ID choose the hooks. See reset_test.go.
 import { createRequire } from "node:module";
 
-// The SDK is installed for the pages of the manual.
-const { AbstractActor, DaprServer, Temporal } = createRequire(new URL("../../docs/", import.meta.url))("@dapr/dapr");
+// The test chooses the version of the SDK.
+const { AbstractActor, DaprServer, Temporal } = createRequire(process.env.SDK_PROJECT)("@dapr/dapr");
 
 class Till extends AbstractActor {
   has(word) {

@@ -2,10 +2,10 @@
 import { appendFileSync } from "node:fs";
 import { createRequire } from "node:module";
 
-// The SDK is installed for the pages of the manual.
-const { WorkflowRuntime } = createRequire(new URL("../../docs/", import.meta.url))("@dapr/dapr");
+// The test chooses the version of the SDK.
+const { WorkflowRuntime } = createRequire(process.env.SDK_PROJECT)("@dapr/dapr");
 
-// The SDK has no patches, so changed code gets a new name.
+// The SDK 3.18 has no patches, so changed code gets a new name.
 const steps = process.argv.slice(2);
 const workflow = (names) =>
   async function* (ctx, item) {
@@ -13,7 +13,7 @@ const workflow = (names) =>
     yield ctx.waitForExternalEvent("approval");
   };
 
-// Repeats an activity that times out, and catches the failure of another. See timeout_test.go. The SDK has no retry policies.
+// Repeats an activity that times out, and catches the failure of another. See timeout_test.go. The SDK 3.18 has no retry policies.
 async function* persist(ctx) {
   for (let result; ; ) {
     try {

@@ -2,8 +2,8 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { createRequire } from "node:module";
 
-// The SDK is installed for the pages of the manual.
-const { WorkflowRuntime } = createRequire(new URL("../../docs/", import.meta.url))("@dapr/dapr");
+// The test chooses the version of the SDK.
+const { WorkflowRuntime } = createRequire(process.env.SDK_PROJECT)("@dapr/dapr");
 
 await new WorkflowRuntime()
   .registerActivityWithName("step", (_, what) => {

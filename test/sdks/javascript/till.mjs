@@ -3,8 +3,8 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { createRequire } from "node:module";
 
-// The SDK is installed for the pages of the manual.
-const { AbstractActor, DaprServer } = createRequire(new URL("../../docs/", import.meta.url))("@dapr/dapr");
+// The test chooses the version of the SDK.
+const { AbstractActor, DaprServer } = createRequire(process.env.SDK_PROJECT)("@dapr/dapr");
 
 class Till extends AbstractActor {
   async onActivate() {

@@ -11,7 +11,7 @@ from urllib.request import urlopen
 
 from dapr.ext.workflow import DaprWorkflowContext, RetryPolicy, TaskFailedError, WorkflowRuntime, when_all, when_any
 
-Steps = Generator[Any, Any, None]
+Steps = Generator[Any, Any]
 PAUSE = timedelta(milliseconds=10)
 RETRY = RetryPolicy(max_number_of_attempts=2, first_retry_interval=PAUSE)
 
