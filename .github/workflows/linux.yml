@@ -26,7 +26,7 @@ jobs:
     # .ci/run expects root on a bare Debian. The tests make namespaces and a cluster, whose containers
     # need a /tmp that is not an overlay.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
       volumes:
         - /tmp
@@ -45,11 +45,25 @@ jobs:
           fetch-depth: 0 # tests clone the repository
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
-          node-version: "20"
+          node-version: "26"
           package-manager-cache: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      - name: Install Python, Java and Maven, of which Debian has older releases
+        env:
+          MAVEN: 3.10.3
+          MAVEN_SHA512: 7d3df2acfb4fd2a6e0e2bd19509e336484cc7c205e6c26bdba4cf5656a6513ee64d97e8de0350eb484b8e905c9b4b0058b9a14086293fed788599b593a3c16ff
+        run: |
+          micromamba create --quiet --yes --prefix /opt/python --override-channels --channel conda-forge python=3.15
+          micromamba create --quiet --yes --prefix /opt/java --override-channels --channel conda-forge openjdk=25
+          curl --fail --silent --show-error --output /opt/maven.tar.gz \
+            "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz"
+          echo "$MAVEN_SHA512  /opt/maven.tar.gz" | sha512sum --check
+          tar -xzf /opt/maven.tar.gz -C /opt
+          mkdir /opt/bin
+          ln -s /opt/python/bin/python3 /opt/java/lib/jvm/bin/{java,javac} "/opt/apache-maven-$MAVEN/bin/mvn" /opt/bin
+          echo /opt/bin >>"$GITHUB_PATH"
       - run: git config --system --add safe.directory '*' # the checkout belongs to another user
       # The dependencies take most of the time to compile, so the key ignores the project's own code.
       - name: Name the cache

@@ -47,7 +47,7 @@ jobs:
         run: .github/check-release.sh "$RUNNER_TEMP/release.pem"
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version: "~1.26.10" # earlier patch releases have known vulnerabilities
+          go-version: "~1.27.5" # earlier patch releases have known vulnerabilities
           check-latest: true # govulncheck refuses an outdated standard library
           cache: false # other workflows write the cache
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
