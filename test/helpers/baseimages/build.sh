@@ -54,9 +54,13 @@ base() {
 }
 
 libraries() { # copies the shared libraries that the image's programs need
+	local needed standard='^/(usr/)?lib'
 	# ldd fails for scripts and static programs.
-	{ find "$root" -type f \( -name '*.so' -o -path '*/bin/*' \) -exec ldd {} + 2>/dev/null || true; } |
-		grep -oP '\s\K/(usr/)?lib\S+' | sort -u | xargs cp --dereference --parents --target-directory "$root"
+	needed=$({ find "$root" -type f \( -name '*.so' -o -path '*/bin/*' \) -exec ldd {} + 2>/dev/null || true; } |
+		grep -oP '\s\K/\S+' | grep -vF "$root" | sort -u)
+	grep -E "$standard" <<<"$needed" | xargs cp --dereference --parents --target-directory "$root"
+	# The image has no ld.so.conf, through which this machine may find the libraries of a newer compiler.
+	{ grep -vE "$standard" <<<"$needed" || true; } | xargs --no-run-if-empty install -D --target-directory "$root/usr/lib"
 }
 
 python_inputs() { from_deps "cpython/$version" docker && from_deps "wheels/$version" docker; }
