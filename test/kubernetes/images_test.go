@@ -90,8 +90,11 @@ func (f *files) program(path, to string) {
 	}
 	for line := range strings.Lines(string(out)) {
 		for _, word := range strings.Fields(line) {
-			if strings.HasPrefix(word, "/") {
+			switch {
+			case strings.HasPrefix(word, "/lib"), strings.HasPrefix(word, "/usr/lib"):
 				f.add(word, word)
+			case strings.HasPrefix(word, "/"): // The image has no ld.so.conf, through which this machine finds it.
+				f.add(word, "/usr/lib/"+filepath.Base(word))
 			}
 		}
 	}
