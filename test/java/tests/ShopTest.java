@@ -2,11 +2,12 @@ package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.dapr.client.DaprBodyPublishers;
 import io.dapr.client.DaprClient;
-import io.dapr.client.domain.HttpExtension;
 import io.dapr.client.domain.JobSchedule;
 import io.dapr.client.domain.ScheduleJobRequest;
 import io.dapr.workflows.client.DaprWorkflowClient;
+import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
@@ -22,8 +23,11 @@ class ShopTest {
   @Autowired DaprWorkflowClient workflows;
 
   @Test
-  void anInvocationPublishesAnEventThatReachesAnActor() {
-    assertEquals(24, client.invokeMethod("shop", "sell", new Routes.Sale("hat", 2), HttpExtension.POST, int.class).block());
+  void anInvocationPublishesAnEventThatReachesAnActor() throws Exception {
+    var shop = client.invokeHttpClient("shop");
+    var sale = shop.newRequestBuilder("sell").header("Content-Type", "application/json")
+        .POST(DaprBodyPublishers.json(new Routes.Sale("hat", 2))).build();
+    assertEquals("24", shop.send(sale, BodyHandlers.ofString()).body());
     dapr.quiet();
     assertEquals("3", callActor("Counter/hat/method/add", 1));
   }
