@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,9 +30,14 @@ func TestProjects(t *testing.T) {
 		alone string
 		// orderStateCalls counts the calls with which the app orders remembers an order.
 		orderStateCalls int
+		// sdkCalls are those that the SDK makes for itself before the first order. Each is a trace with one span.
+		sdkCalls []string
 	}{
 		{language: "python", billing: "billing.py", passed: `= 3 passed in`, lint: ".venv/bin/python -m pip check", alone: ".venv/bin/python orders.py"},
-		{language: "javascript", billing: "billing.js", passed: `pass 3\n`, lint: "npm ls --package-lock-only", alone: "node orders.js", orderStateCalls: 2},
+		{
+			language: "javascript", billing: "billing.js", passed: `pass 3\n`, lint: "npm ls --package-lock-only", alone: "node orders.js",
+			orderStateCalls: 2, sdkCalls: []string{"/dapr.proto.runtime.v1.Dapr/GetMetadata"},
+		},
 		{language: "go", billing: "billing/main.go", passed: `ok\s+example.com/my-shop/tests\s+[\d.]+s\n`, lint: "go vet ./..."},
 		{
 			language: "java", billing: "billing/src/main/java/shop/Billing.java", passed: `Tests run: 3, Failures: 0, Errors: 0, Skipped: 0`,
@@ -45,7 +51,7 @@ func TestProjects(t *testing.T) {
 
 			m.env = append(m.env, "APP_API_TOKEN=as-in-a-deployment")
 			run := m.start(t)
-			checkOneOrder(t, m, run, project.orderStateCalls)
+			checkOneOrder(t, m, run, project.orderStateCalls, project.sdkCalls)
 			checkAccess(t, m)
 			checkApproval(t, m, run)
 			checkSimultaneousOrders(t, m)
@@ -74,7 +80,7 @@ func (m *machine) order(t *testing.T, command string) string {
 }
 
 // checkOneOrder expects that the first order has each of its effects once, and all in one trace.
-func checkOneOrder(t *testing.T, m *machine, run *rig.Process, orderStateCalls int) {
+func checkOneOrder(t *testing.T, m *machine, run *rig.Process, orderStateCalls int, sdkCalls []string) {
 	t.Helper()
 	id := m.order(t, m.orderCommand)
 	invoice := "Invoice for order " + id + ": hat, 20"
@@ -90,6 +96,11 @@ func checkOneOrder(t *testing.T, m *machine, run *rig.Process, orderStateCalls i
 		require.NoError(c, err)
 		var traces [][]struct{ Name string }
 		require.NoError(c, json.Unmarshal(out, &traces))
+		for _, call := range sdkCalls {
+			i := slices.IndexFunc(traces, func(trace []struct{ Name string }) bool { return len(trace) == 1 && trace[0].Name == call })
+			require.GreaterOrEqual(c, i, 0, call)
+			traces = slices.Delete(traces, i, i+1)
+		}
 		require.Len(c, traces, 1)
 		counts := map[string]int{}
 		for pattern := range spans {
