@@ -142,6 +142,7 @@ func TestDraft(t *testing.T) {
 		{"node a.js", files{"src/api/package.json": `{"engines": {"node": ">=18 <21"}}`}, "src/api", "node:20-slim", "npm install"},
 		{"yarn start", files{"src/api/package.json": `{"engines": {"node": ">=26"}}`}, "src/api", "node:26-slim", "npm install --global yarn\n"},
 		{"mvn exec:java", files{"src/api/pom.xml": "<maven.compiler.release>25<"}, "src/api", "maven:3.9-eclipse-temurin-25", "install\n"},
+		{"mvn spring-boot:run", files{"src/api/pom.xml": ""}, "src/api", "maven:3.9-eclipse-temurin-17", "! -name '*.class' -exec rm {} +\n"},
 		{"make run", files{"src/api/go.mod": ""}, "", "", ""},
 		{"deno task start", files{"src/api/package.json": "{}"}, "", "", ""},
 		{"cargo run", files{"src/api/Cargo.toml": ""}, "", "", ""},

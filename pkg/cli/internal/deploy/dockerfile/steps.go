@@ -200,6 +200,10 @@ func (s *steps) addJava(app App, dir string) bool {
 	default:
 		return false
 	}
+	// This goal copies the resources again, which fails if another user owns the earlier copies.
+	if slices.Contains(app.Command, "spring-boot:run") {
+		s.build = append(s.build, "find . -path '*/target/classes/*' -type f ! -name '*.class' -exec rm {} +")
+	}
 	// A wrapper that was committed on Windows is not executable.
 	if wrapper := filepath.Join(app.Dir, app.Command[0]); filepath.Base(wrapper) == "mvnw" {
 		s.build = append(s.build, "cd /app", "chmod +x "+argument(s.context, wrapper))
