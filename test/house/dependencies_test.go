@@ -64,7 +64,7 @@ var unmaintained = []string{
 // stillLinked lists the unmaintained modules that our programs link, with the modules that
 // import them. MODULE is this module.
 var stillLinked = map[string][]string{
-	"github.com/armon/go-metrics":        {"github.com/hashicorp/go-metrics", "github.com/hashicorp/serf"},
+	"github.com/armon/go-metrics":        {"github.com/hashicorp/go-metrics"},
 	"github.com/boltdb/bolt":             {"github.com/hashicorp/raft-boltdb/v2"},
 	"github.com/cenkalti/backoff":        {"github.com/grandcat/zeroconf"},
 	"github.com/dylibso/observe-sdk/go":  {"github.com/extism/go-sdk"},
@@ -78,7 +78,7 @@ var stillLinked = map[string][]string{
 	"github.com/mitchellh/copystructure": {"github.com/Masterminds/sprig/v3"},
 	"github.com/mitchellh/go-homedir":    {"github.com/camunda/zeebe/clients/go/v8"},
 	"github.com/mitchellh/go-wordwrap":   {"k8s.io/kubectl"},
-	"github.com/mitchellh/mapstructure":  {"github.com/dapr/components-contrib", "github.com/dapr/kit", "github.com/hashicorp/consul/api"},
+	"github.com/mitchellh/mapstructure":  {"github.com/dapr/components-contrib", "github.com/dapr/kit"},
 	"github.com/mitchellh/reflectwalk":   {"github.com/mitchellh/copystructure"},
 	"github.com/modern-go/concurrent":    {"github.com/json-iterator/go"},
 	"github.com/modern-go/reflect2":      {"github.com/hamba/avro/v2", "github.com/json-iterator/go"},
