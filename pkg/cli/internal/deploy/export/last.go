@@ -126,5 +126,9 @@ func recallChart(ctx context.Context, dir, project string) (plan.Data, error) {
 		return plan.Data{}, err
 	}
 	apps, _ := values["apps"].(map[string]any) // the chart's schema has checked it
-	return plan.DataOf(project, slices.Collect(maps.Keys(apps)), objects, values.Text("postgres", "connectionSecret"))
+	data, err := plan.DataOf(project, slices.Collect(maps.Keys(apps)), objects, values.Text("postgres", "connectionSecret"))
+	for i := range data.Stores {
+		data.Stores[i].HasPlainNames = true
+	}
+	return data, err
 }

@@ -67,4 +67,5 @@ func TestAChartOfThePreviousReleaseTellsWhereItsDataIs(t *testing.T) {
 	assert.Equal(t, "mine", last.Data.OwnPostgres)
 	require.Len(t, last.Data.Stores, 1)
 	assert.Equal(t, "dapr_statestore_", last.Data.Stores[0].Place["tablePrefix"])
+	assert.True(t, last.Data.Stores[0].HasPlainNames)
 }

@@ -93,6 +93,9 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 	return p, p.obstacles
 }
 
+// Target returns what runs the project.
+func (p *Project) Target() Target { return p.options.Target }
+
 // refuse notes an obstacle once, also if several apps have it.
 func (p *Project) refuse(format string, args ...any) {
 	text := printable.Sprintf(format, args...)

@@ -148,7 +148,7 @@ func TestNamespacesShareNoTopicsOnAnOwnRedis(t *testing.T) {
 	p, err := project(t, files{"resources/c.yaml": component("locks", "lock.redis", `{name: redisHost, value: "localhost:6379"}`) +
 		component("events", "pubsub.redis", `{name: redisHost, value: "localhost:6379"}, {name: consumerID, value: mine}`)})
 	require.NoError(t, err)
-	assert.NotContains(t, render(t, p, "redis.host=cache:6379"), namespaced)
+	assert.NotContains(t, render(t, p, "redis.host=cache:6379,redis.keyPrefixes.events=none"), namespaced)
 }
 
 func TestValuesOverrideTheDefaults(t *testing.T) {

@@ -45,6 +45,9 @@ type Store struct {
 	// Actors says that it is the actorStateStore, and InPostgres that it is in the project's PostgreSQL.
 	Actors     bool `json:"actors,omitempty"`
 	InPostgres bool `json:"inPostgres,omitempty"`
+	// HasPlainNames says that a chart has had the store which added no namespace to its tables and keys. Helm may have
+	// given that chart any server, so the names must stay on all of them.
+	HasPlainNames bool `json:"hasPlainNames,omitempty"`
 }
 
 func (s Store) is(category string) bool { return strings.HasPrefix(s.Place["type"], category+".") }

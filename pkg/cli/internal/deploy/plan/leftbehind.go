@@ -91,10 +91,15 @@ func (p *planner) changeOf(old Store) string {
 func (p *planner) howToCarry(old Store) string {
 	_, exists := p.Data.store(old.Name)
 	prefix := old.Place["tablePrefix"]
+	canKeepTables := !exists && old.InPostgres && prefix != "" && p.Last.OwnPostgres == p.Data.OwnPostgres
 	switch {
 	case old.is("pubsub"):
 		return `Events do not move: stop what publishes them, wait until "dapr topics" shows that none wait, and then deploy with --leave-data`
-	case !exists && old.InPostgres && prefix != "" && p.Last.OwnPostgres == p.Data.OwnPostgres:
+	case canKeepTables && old.HasPlainNames:
+		return fmt.Sprintf("A renamed store keeps its tables if each export gets: --set postgres.tablePrefixes.%s=%s", p.successor(), prefix)
+	case canKeepTables && p.isChart(): // The chart adds the hash of each namespace to this setting.
+		return fmt.Sprintf("A renamed store keeps its tables if each export gets: --set components.%s.settings.tablePrefix=%s", p.successor(), namespaceHash.ReplaceAllString(prefix, ""))
+	case canKeepTables:
 		return fmt.Sprintf("A renamed store keeps its tables if you add once: --set postgres.tablePrefixes.%s=%s", p.successor(), prefix)
 	case p.Cluster == nil:
 		return "Undo that change, or copy the data to its new place with the server's own tools, and add --leave-data"

@@ -197,6 +197,10 @@ func (p *planner) render(ctx context.Context) error {
 	}
 	p.Data, err = DataOf(p.Project.Name, slices.Collect(maps.Keys(p.Values.Apps)), p.Objects, p.Values.Postgres.Own())
 	p.Data.Losses = p.losses()
+	for i, s := range p.Data.Stores {
+		old, _ := p.Last.store(s.Name)
+		p.Data.Stores[i].HasPlainNames = old.HasPlainNames
+	}
 	return err
 }
 

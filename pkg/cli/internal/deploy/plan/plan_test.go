@@ -290,6 +290,44 @@ func TestDataOnTheUsersOwnServers(t *testing.T) {
 		facts.Cluster.IsUnrecorded = true
 		require.Equal(t, old, mustPlan(t, facts).Data)
 	})
+	t.Run("a new cluster is told how to find it", func(t *testing.T) {
+		facts := v.facts(t)
+		facts.Last = old
+		require.Contains(t, strings.Join(mustPlan(t, facts).Warnings, "\n"), "--set postgres.tablePrefixes.statestore=dapr_statestore_")
+	})
+	t.Run("an earlier chart's stays, whatever servers Helm gives it", func(t *testing.T) {
+		facts := version{files: v.files}.facts(t)
+		facts.Cluster = nil
+		facts.Last = mustPlan(t, facts).Data
+		for i := range facts.Last.Stores {
+			facts.Last.Stores[i].HasPlainNames = true
+		}
+		for range 2 {
+			p := mustPlan(t, facts)
+			require.Equal(t, projectchart.Texts{"statestore": "dapr_statestore_"}, p.Values.Postgres.TablePrefixes)
+			require.Equal(t, projectchart.Texts{"cache": "appid"}, p.Values.Redis.KeyPrefixes)
+			facts.Last = p.Data
+		}
+	})
+	t.Run("a chart's renamed store keeps the tables of each namespace", func(t *testing.T) {
+		export := func(v version, last plan.Data) (*plan.Plan, error) {
+			facts := v.facts(t)
+			facts.Cluster = nil
+			facts.Last = last
+			return plan.Of(t.Context(), facts)
+		}
+		const own, keep = "postgres.connectionSecret=mine", "components.ledger.settings.tablePrefix=dapr_statestore_"
+		first, err := export(version{set: own}, plan.Data{})
+		require.NoError(t, err)
+		forgetful := version{files: files{store: sqlite("ledger")}, set: own}
+		_, err = export(forgetful, first.Data)
+		require.ErrorContains(t, err, "--set "+keep+".")
+		second, err := export(version{files: forgetful.files, set: own + "," + keep}, first.Data)
+		require.NoError(t, err)
+		require.Empty(t, second.Values.Postgres.TablePrefixes)
+		_, err = export(forgetful, second.Data)
+		require.ErrorContains(t, err, "its tablePrefix changes")
+	})
 	t.Run("two namespaces share no table", func(t *testing.T) {
 		production := mustPlan(t, v.facts(t))
 		staging := v

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -13,24 +15,36 @@ import (
 // keepPrefixes gives each store the tables or keys that it has had on the same server, whatever the chart would generate
 // today. The user's values and the component's own settings win.
 func (p *planner) keepPrefixes() {
-	p.Values.Postgres.TablePrefixes = withKept(p.Values.Postgres.TablePrefixes, p.Values.Postgres.Components, p.formerTablePrefix)
-	p.Values.Redis.KeyPrefixes = withKept(p.Values.Redis.KeyPrefixes, p.Values.Redis.Components, p.formerKeyPrefix)
+	postgres, redis := &p.Values.Postgres, &p.Values.Redis
+	postgres.TablePrefixes = p.keep("postgres.tablePrefixes", postgres.TablePrefixes, postgres.Components, p.formerTablePrefix)
+	redis.KeyPrefixes = p.keep("redis.keyPrefixes", redis.KeyPrefixes, redis.Components, p.formerKeyPrefix)
 }
 
-func withKept(given projectchart.Texts, components []projectchart.Object, former func(*resource.Component) (string, bool)) projectchart.Texts {
+// keep returns the given entries of a value, with those that former finds for the other components.
+func (p *planner) keep(value string, given projectchart.Texts, components []projectchart.Object, former func(*resource.Component) (string, bool)) projectchart.Texts {
 	all := projectchart.Texts{}
+	maps.Copy(all, given)
+	// The user's own server outlives the cluster, which has the record.
+	mayBeForgotten := p.Cluster != nil && p.Values.Postgres.Own()+p.Values.Redis.Own() != ""
 	for _, object := range components {
 		var c resource.Component
 		if projectchart.Convert(object, &c) != nil { // DataOf reports it.
 			continue
 		}
-		if prefix, isNeeded := former(&c); isNeeded {
-			all[c.Name()] = prefix
+		prefix, isNeeded := former(&c)
+		if _, isGiven := given[c.Name()]; isGiven || !isNeeded {
+			continue
+		}
+		all[c.Name()] = prefix
+		if mayBeForgotten {
+			p.warn("Only this cluster remembers where %s has its data. So that a new one finds it, add to your values: --set %s.%[1]s=%[3]s", c.Name(), value, prefix)
 		}
 	}
-	maps.Copy(all, given)
 	return all
 }
+
+// isChart reports whether the plan is that of an exported chart, which Helm may install into any namespace.
+func (p *planner) isChart() bool { return p.Cluster == nil && p.Project.Target() == mapping.Cluster }
 
 // isUnrecorded reports whether the stores may have the names of a release that kept no Data.
 func (p *planner) isUnrecorded() bool { return p.isDraft || p.Cluster != nil && p.Cluster.IsUnrecorded }
@@ -50,6 +64,9 @@ func (p *planner) formerTablePrefix(c *resource.Component) (prefix string, isNee
 		return own, isOwnServer
 	}
 	old, exists := p.Last.store(c.Name())
+	if old.HasPlainNames {
+		return own, true
+	}
 	if !exists || !old.InPostgres || p.Last.OwnPostgres != p.Values.Postgres.Own() {
 		return "", false
 	}
@@ -63,21 +80,31 @@ func (p *planner) formerTablePrefix(c *resource.Component) (prefix string, isNee
 	if prefix == own {
 		return prefix, isOwnServer
 	}
+	if p.isChart() { // An entry is the same in all namespaces, but this prefix may not have been.
+		return "", false
+	}
 	isGenerated := own == "dapr_"+strings.NewReplacer("-", "_", ".", "__").Replace(c.Name())+"_"
 	return prefix, isGenerated && namespaceHash.ReplaceAllString(prefix, "") != own
 }
 
-// formerKeyPrefix returns the entry of redis.keyPrefixes that a store on the user's own server needs to keep its keys.
+// formerKeyPrefix returns the entry of redis.keyPrefixes that a component on the user's own server needs to keep its keys.
 func (p *planner) formerKeyPrefix(c *resource.Component) (prefix string, isNeeded bool) {
 	host := p.Values.Redis.Own()
-	hasKeys := c.Spec.Type == "state.redis" || c.Spec.Type == "lock.redis"
-	if host == "" || !hasKeys || literal(c, "keyPrefix") != "" {
+	old, exists := p.Last.store(c.Name())
+	hasSameHost := p.isUnrecorded() || exists && old.Place["redisHost"] == host
+	isOnOwnServer := host != "" && hasSameHost
+	if !isOnOwnServer && !old.HasPlainNames {
 		return "", false
 	}
-	old, exists := p.Last.store(c.Name())
-	prefix = cmp.Or(old.Place["keyPrefix"], "appid")
-	isGenerated := prefix == "namespace" && !old.Actors
-	return prefix, p.isUnrecorded() || exists && old.Place["redisHost"] == host && !isGenerated
+	switch c.Spec.Type {
+	case "pubsub.redis":
+		namesNamespace := slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.Contains(literal(c, p.Name), "{namespace}") })
+		return "none", literal(c, "consumerID") != "" && !namesNamespace
+	case "state.redis", "lock.redis":
+		prefix = cmp.Or(literal(c, "keyPrefix"), old.Place["keyPrefix"], "appid")
+		return prefix, prefix != "namespace" || old.Actors
+	}
+	return "", false
 }
 
 // checkSharedTables refuses a new store whose generated name leads to the tables of another one. For example, ledger has

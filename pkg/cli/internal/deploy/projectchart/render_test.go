@@ -173,7 +173,7 @@ func TestNamespacesShareNoDataOnTheUsersServers(t *testing.T) {
 	generated := shop()
 	generated.Postgres.Components = append(generated.Postgres.Components,
 		component("first", "state.postgresql", "v1"), component("docs", "search.postgresql", "v1", "TablePrefix", "app.docs_"), component("sql", "bindings.postgresql", "v1"))
-	generated.Redis.Components = append(generated.Redis.Components, component("cache", "state.redis", "v1"), component("shared", "state.redis", "v1", "keyPrefix", "none"))
+	generated.Redis.Components = append(generated.Redis.Components, component("cache", "state.redis", "v1"))
 	for _, c := range []struct{ namespace, file, component, setting, want string }{
 		{"staging", "", "statestore", "tablePrefix", "dapr_statestore_"},
 		{"staging", "", "cache", "keyPrefix", ""},
@@ -183,7 +183,7 @@ func TestNamespacesShareNoDataOnTheUsersServers(t *testing.T) {
 		{"staging", own, "docs", "tablePrefix", "app.ne919a753_docs_"},
 		{"staging", own, "sql", "tablePrefix", ""},
 		{"staging", own, "cache", "keyPrefix", "namespace"},
-		{"staging", own, "shared", "keyPrefix", "none"},
+		{"staging", own + "---\nredis: {keyPrefixes: {pubsub: none}}", "pubsub", "consumerID", ""},
 		{"staging", own, "pubsub", "consumerID", "{namespace}"},
 		{"staging", own + "---\npostgres: {tablePrefixes: {statestore: old_}}", "statestore", "tablePrefix", "old_"},
 		{"staging", own + "---\npostgres: {tablePrefixes: {first: ''}}", "first", "tableName", "state"},
@@ -199,6 +199,13 @@ func TestNamespacesShareNoDataOnTheUsersServers(t *testing.T) {
 	_, err := render(t, generated, "staging", own)
 	assert.ErrorContains(t, err, "redis.keyPrefixes.actors=appid")
 	mustRender(t, generated, own, "redis.keyPrefixes.actors=appid")
+
+	generated.Redis.Components = append(generated.Redis.Components,
+		component("shared", "state.redis", "v1", "keyPrefix", "name"), component("events", "pubsub.redis", "v1", "consumerID", "{appID}"))
+	_, err = render(t, generated, "staging", own)
+	assert.ErrorContains(t, err, "redis.keyPrefixes.shared=name")
+	assert.ErrorContains(t, err, "redis.keyPrefixes.events=none")
+	mustRender(t, generated, own, "redis.keyPrefixes.actors=appid,redis.keyPrefixes.shared=name,redis.keyPrefixes.events=none")
 }
 
 func TestAServiceCannotHaveTheNameOfAnother(t *testing.T) {

@@ -52,7 +52,9 @@ Each template returns the settings of .component, as JSON.
 {{- $hasKeyPrefix := include "setting" (dict "component" .component "name" "keyPrefix") }}
 {{- $hasConsumerID := contains `"name":"consumerid"` (toJson $spec.metadata | lower) }}
 
-{{- if hasKey $server.keyPrefixes $name }}
+{{- if and (hasKey $server.keyPrefixes $name) (eq $spec.type "pubsub.redis") }}
+{{- $spec.metadata | default list | toJson }}
+{{- else if hasKey $server.keyPrefixes $name }}
 {{- include "withSetting" (dict "component" .component "name" "keyPrefix" "value" (get $server.keyPrefixes $name)) }}
 {{- else if and $server.host $hasKeys (not $hasKeyPrefix) }}
 {{- include "withSetting" (dict "component" .component "name" "keyPrefix" "value" "namespace") }}

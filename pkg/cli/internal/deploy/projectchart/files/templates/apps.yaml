@@ -104,6 +104,10 @@ spec:
         {{- with $app.envSecret }}
         - secretRef: {name: {{ toJson . }}}
         {{- end }}
+        {{- /* Kubernetes would read a null as the amount 0. */}}
+        {{- range $amounts := pick ($app.resources | default dict) "requests" "limits" }}
+        {{- range $name, $amount := $amounts }}{{ if kindIs "invalid" $amount }}{{ $_ := unset $amounts $name }}{{ end }}{{ end }}
+        {{- end }}
         resources: {{ toJson $app.resources }}
         securityContext: {{ toJson $app.securityContext }}
         terminationMessagePolicy: FallbackToLogsOnError

@@ -38,10 +38,24 @@
 {{- $problems = append $problems "redis.tls and redis.passwordSecret are for your own server; set redis.host too" }}
 {{- end }}
 {{- range $redis.components }}
-{{- $hasActors := include "isTrue" (include "setting" (dict "component" . "name" "actorStateStore")) }}
-{{- if and $redis.host $hasActors (not (hasKey $redis.keyPrefixes .metadata.name)) }}
-{{- $fix := printf "if no other namespace uses that server, say so with redis.keyPrefixes.%s=appid" .metadata.name }}
-{{- $problems = append $problems (printf "redis.host: all namespaces on that server would share the actors of %s; %s" .metadata.name $fix) }}
+{{- $name := .metadata.name }}
+{{- $isBroker := eq .spec.type "pubsub.redis" }}
+{{- $keyPrefix := include "setting" (dict "component" . "name" "keyPrefix") }}
+{{- $hasNamespace := contains "{namespace}" (toJson .spec.metadata) }}
+{{- $shared := "" }}
+{{- if include "isTrue" (include "setting" (dict "component" . "name" "actorStateStore")) }}
+{{- $shared = "actors" }}
+{{- else if and $isBroker (include "setting" (dict "component" . "name" "consumerID")) (not $hasNamespace) }}
+{{- $shared = "topics" }}
+{{- else if and $keyPrefix (ne (lower $keyPrefix) "namespace") (not $hasNamespace) }}
+{{- $shared = "keys" }}
+{{- end }}
+{{- if and $redis.host $shared (not (hasKey $redis.keyPrefixes $name)) }}
+{{- $fix := printf "if that is intended, or no other namespace uses that server, say so with redis.keyPrefixes.%s=%s" $name ($keyPrefix | default (ternary "none" "appid" $isBroker)) }}
+{{- $problems = append $problems (printf "redis.host: all namespaces on that server would share the %s of %s; %s" $shared $name $fix) }}
+{{- end }}
+{{- if and $isBroker (ne (dig $name "none" $redis.keyPrefixes) "none") }}
+{{- $problems = append $problems (printf "redis.keyPrefixes.%s: a broker takes only none, with which its topics do not begin with the namespace" $name) }}
 {{- end }}
 {{- end }}
 
