@@ -160,7 +160,7 @@ func (l language) draft(app App, dir string) *Draft {
 		lines = append(lines, run(s.build...))
 	}
 	lines = append(lines, draftShare)
-	ignored := slices.Concat([]string{".git", "**/.dapr", "**/*.env", "**/.env.*", "**/secrets.json"}, l.outputs)
+	ignored := slices.Concat([]string{".git", "**/.dapr", "**/*.env", "**/.env.*", "**/secrets.json", "**/*.state", "**/*.backup"}, l.outputs)
 	return &Draft{Language: l.title, Dir: s.context, Text: strings.Join(lines, "\n") + "\n", Ignored: ignored, HasManifest: has(dir, l.manifests...)}
 }
 

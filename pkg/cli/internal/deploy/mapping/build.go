@@ -111,7 +111,7 @@ func (p *Project) runsOwnCommand(app runfile.App, found *candidate) bool {
 		p.warn("The apps %s and %s share %s, so each runs its command from the run file, and not the image's own", pair[0], pair[1], found.Dockerfile)
 		return false
 	}
-	p.refuse("the apps %s and %s share %s, whose command would start the same program for both: set apps.%[4]s.command to the app's command in the image, "+
+	p.refuse("the apps %s and %s share %s, whose command would start the same program for both: set apps.%[4]s.command to the app's command in the image, which is [] for the image's own, "+
 		"or give it an image of its own with apps.%[4]s.dockerfile, .target or .buildArgs", pair[0], pair[1], found.Dockerfile, app.AppID)
 	return true
 }
@@ -127,12 +127,11 @@ func (p *Project) replaceSidecarCommand(app runfile.App, b Build) {
 }
 
 // otherProgramIn returns another app that would run the command of a build, although it runs another program than app.
+// The other's values do not count: if web gets a command, the image's own is still that of web, and not that of worker.
 func (p *Project) otherProgramIn(b Build, app runfile.App) string {
 	for _, other := range p.apps {
-		given := p.givenTo(other)
 		isSame := other.Dir == app.Dir && slices.Equal(other.Command, app.Command)
-		hasOwn := other.Image != "" || given.Image != "" || given.Command != nil
-		if isSame || hasOwn || other.AppID == app.AppID || len(other.Command) == 0 {
+		if isSame || other.Image != "" || other.AppID == app.AppID || len(other.Command) == 0 {
 			continue
 		}
 		if found := p.findDockerfile(other); found != nil && found.isForApp && found.equals(b) {

@@ -167,7 +167,8 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		"a command that names another":     {repository{files: texts{"Dockerfile": tools + "CMD node web/main.js\n"}}, "shop: Dockerfile [npm run dev] /app/api", "does not name the app api"},
 		"one command for two programs":     {repository{apps: inRoot, files: texts{"Dockerfile": tools + "CMD node web.js\n"}}, "shop: Dockerfile [node api.js]", "each runs its command"},
 		"the same, without the code":       {repository{apps: inRoot, files: texts{"Dockerfile": finished}}, "", "refused: the apps api and web share Dockerfile"},
-		"the same, with a value for one":   {repository{apps: inRoot, files: texts{"Dockerfile": finished}, api: projectchart.App{Command: []string{"a"}}}, "shop: Dockerfile []", ""},
+		"the same, with a value for one":   {repository{apps: inRoot, files: texts{"Dockerfile": finished}, api: projectchart.App{Command: []string{"a"}}}, "", "set apps.web.command"},
+		"a value changes no other app":     {repository{apps: inRoot, files: texts{"Dockerfile": tools + "CMD node api.js\n"}, api: projectchart.App{Command: []string{}}}, "", "each runs its command"},
 		"one program under two app IDs":    {repository{apps: []string{inRoot[0], "{appID: web, appDirPath: ., command: [node, api.js]}"}, files: texts{"Dockerfile": finished}}, "shop: Dockerfile []", ""},
 		"a program with a name of Windows": {repository{apps: []string{"{appID: api, appDirPath: api, command: [npm.cmd, start]}"}, files: texts{"api/Dockerfile": tools}}, "shop-api: api/Dockerfile [npm start]", ""},
 	} {
@@ -209,6 +210,7 @@ func TestPrivateFilesStayOutOfImages(t *testing.T) {
 		"BuildKit's file":          {files: texts{"Dockerfile.dockerignore": ""}, want: `"prod.env" to Dockerfile.dockerignore`},
 		"Podman's files":           {files: texts{".containerignore": "*.env\n", "Dockerfile.containerignore": ""}, want: `"prod.env" to Dockerfile.containerignore`},
 		"Podman's other file":      {files: texts{".containerignore": ""}, want: `"prod.env" to .containerignore`},
+		"a dump":                   {files: texts{"orders.state": ""}, want: `"orders.state" to`},
 		"logs":                     {files: texts{"api/.dapr/logs/a.log": ""}, want: `"api/.dapr" to`},
 		"an exception for logs":    {files: texts{".dapr/logs/a.log": "", ".dockerignore": "*.env\n.dapr\n!**/*.log\n"}, want: `".dapr" to`},
 		"settings without secrets": {files: texts{"resources/a.yaml": setting("redisPassword", ""), ".dapr/config.yaml": "kind: Configuration\nmetadata: {name: a}\napiVersion: dapr.io/v1alpha1\n"}},

@@ -57,6 +57,7 @@ func (p *Project) WithImages(images Images) (values projectchart.Values, warning
 	values.Images = maps.Clone(values.Images)
 	maps.Copy(values.Images, images.References)
 	values.Apps = maps.Clone(values.Apps)
+	isChart := p.options.Target == Cluster && p.options.ExportDir != ""
 	for _, name := range slices.Sorted(maps.Keys(values.Apps)) {
 		app := values.Apps[name]
 		b, isBuilt := p.Builds[app.Build]
@@ -72,6 +73,9 @@ func (p *Project) WithImages(images Images) (values projectchart.Values, warning
 			if warning != "" && !slices.Contains(warnings, warning) {
 				warnings = append(warnings, warning)
 			}
+		case isChart && p.options.Given.App(name).SecurityContext["runAsNonRoot"] == nil:
+			warnings = append(warnings, fmt.Sprintf("The chart starts %s only if its image has a number other than 0 as its user. "+
+				"Otherwise add --set apps.%[1]s.securityContext.runAsNonRoot=false, or give the number in runAsUser", name))
 		}
 		values.Apps[name] = app
 	}

@@ -63,13 +63,17 @@ func namesPartOf(stage *dockerfile.Stage, path string) bool {
 	return slices.ContainsFunc(stage.Sources, func(source string) bool { return strings.HasPrefix(source+"/", path+"/") })
 }
 
-// privateBelow returns what our commands have left in a context: the data and logs of runs, and the secrets of exports.
+// privateBelow returns what our commands have left in a context: the data and logs of runs, dumps, and the secrets of exports.
 func privateBelow(context string, ignore *dockerfile.Ignore) (found []private) {
 	// A directory that cannot be read fails the build, unless it is excluded.
 	_ = filepath.WalkDir(context, func(path string, entry fs.DirEntry, _ error) error {
 		switch {
-		case entry == nil || !entry.IsDir():
+		case entry == nil:
 			return nil
+		case !entry.IsDir():
+			if slices.Contains(dumpEndings, filepath.Ext(path)) {
+				found = append(found, private{path: path})
+			}
 		case slices.Contains([]string{".git", "node_modules", ".venv"}, entry.Name()):
 			return filepath.SkipDir
 		case path != context && ignore.ExcludesAll(dockerfile.Below(context, path)):

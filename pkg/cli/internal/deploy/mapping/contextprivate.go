@@ -21,6 +21,9 @@ const (
 	exportRecord = ".dapr-export.json"
 )
 
+// dumpEndings are those that the manual gives to the files of "dapr state export" and "dapr scheduler export".
+var dumpEndings = []string{".state", ".backup"}
+
 // private is a file that no image may have. Its paths are absolute, and have no links.
 type private struct {
 	path string

@@ -3,6 +3,7 @@ package mapping
 import (
 	"reflect"
 	"slices"
+	"strings"
 
 	kitstrings "github.com/dapr/kit/strings"
 
@@ -47,6 +48,11 @@ func (r *resources) checkNeeds(app runfile.App, config *resource.Configuration) 
 		if broker.place.server == onRedis && topicapi.HasWildcard(s.Spec.Topic) && s.Spec.Metadata["orderedBy"] != "" {
 			r.refuse("%s: the Subscription %s has a wildcard and orderedBy, but the project's Redis keeps no order between topics: publish the events to one topic, or remove orderedBy",
 				s.Source, s.Name())
+		}
+		firstPart, _, _ := strings.Cut(s.Spec.Topic, ".")
+		if broker.place.server == onRedis && topicapi.HasWildcard(firstPart) && r.getsTopicPrefix(broker.component()) {
+			r.refuse("%s: the topic of the Subscription %s begins with a wildcard, but on your own Redis the topics begin with the namespace: begin it with a name, or add --set redis.keyPrefixes.%s=none",
+				s.Source, s.Name(), escapeKey(s.Spec.PubsubName))
 		}
 		usesWorkflows := slices.ContainsFunc(s.Spec.Routes.Rules, func(rule resource.Rule) bool { return rule.StartWorkflow != nil || rule.RaiseEvent != nil })
 		if usesWorkflows && !hasStore && slices.Contains(broker.apps, app.AppID) {

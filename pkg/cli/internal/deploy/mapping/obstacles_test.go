@@ -124,6 +124,14 @@ func TestObstacles(t *testing.T) {
 	assert.NotContains(t, err.Error(), "secret", "an endpoint cannot take its URL from one")
 }
 
+func TestAWildcardCannotFollowTheNamespace(t *testing.T) {
+	given := withResources(localBroker, document("Subscription", "{name: s}", `{pubsubname: pubsub, topic: "*.paid", routes: {default: /}}`))
+	_, err := project(t, given, "redis.host=cache:6379")
+	assert.ErrorContains(t, err, "begins with a wildcard")
+	_, err = project(t, given, "redis.host=cache:6379", "redis.keyPrefixes.pubsub=none")
+	assert.NoError(t, err)
+}
+
 func TestAllObstaclesAreReportedAtOnce(t *testing.T) {
 	given := plus(withApps("appID: Web", "appID: b, appPort: 3500"), "resources/a.yaml", component("Bus", "pubsub.kafka", "{name: brokers, value: localhost}"))
 	given["dapr.yaml"] += "name: My Shop\n"

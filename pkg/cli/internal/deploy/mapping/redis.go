@@ -81,3 +81,9 @@ func otherRedisDB(components []*resource.Component, number int) (values []string
 	}
 	return values
 }
+
+// getsTopicPrefix reports whether the chart puts the namespace before the topics of a broker on the project's Redis.
+func (r *resources) getsTopicPrefix(c *resource.Component) bool {
+	_, isChosen := r.options.Given.Redis.KeyPrefixes[c.Name()]
+	return r.options.Given.Redis.Own() != "" && !isChosen && setting(c, "consumerID").Name == ""
+}
