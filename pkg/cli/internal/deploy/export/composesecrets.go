@@ -30,10 +30,11 @@ func (t *translator) addSecrets() {
 	}
 	for key, local := range t.LocalSecrets {
 		stored, _ := t.secret(secretFile(key))
-		content, _, err := plan.MergeSecrets(stored, local)
+		content, replaced, err := plan.MergeSecrets(stored, local)
 		if err != nil {
 			t.refuse("%s cannot be added to %s: %v", t.Project.SecretFiles[key].Path, filepath.Join(t.Dir, secretFile(key)), err)
 		}
+		t.nameReplaced(secretFile(key), replaced)
 		t.files[secretFile(key)] = File{Content: content, Shared: true}
 	}
 	for appID, local := range t.Project.SecretEnv {
@@ -41,12 +42,23 @@ func (t *translator) addSecrets() {
 		if !errors.Is(err, fs.ErrNotExist) {
 			t.check(err)
 		}
+		t.nameReplaced(envFile(appID), slices.DeleteFunc(slices.Sorted(maps.Keys(local)), func(name string) bool {
+			stored, isStored := variables[name]
+			return !isStored || stored == local[name]
+		}))
 		maps.Copy(variables, local)
 		var text []byte
 		for _, name := range slices.Sorted(maps.Keys(variables)) {
 			text = fmt.Appendf(text, "%s=\"%s\"\n", name, inEnvFile.Replace(variables[name]))
 		}
 		t.files[envFile(appID)] = File{Content: text, Private: true, Shared: true}
+	}
+}
+
+// nameReplaced only warns, because an export is on the machine that has the local secrets, and follows their rotation.
+func (t *translator) nameReplaced(file string, names []string) {
+	if len(names) > 0 {
+		t.warn("The upload replaces %s in %s with the local values", strings.Join(names, ", "), file)
 	}
 }
 
