@@ -277,3 +277,10 @@ func TestSecurityContextFollowsTheUser(t *testing.T) {
 		assert.Equal(t, tt.warns, len(warnings) > 0, name)
 	}
 }
+
+func TestAChartSaysThatItForbidsRootForAFinishedImage(t *testing.T) {
+	r := repository{apps: []string{"{appID: api, appDirPath: api, containerImage: 'nginx:1'}"}, options: mapping.Options{ExportDir: "out"}}
+	p, _ := r.mapIn(t, r.write(t))
+	_, warnings := p.WithImages(mapping.Images{})
+	assert.Contains(t, strings.Join(warnings, ""), "apps.api.securityContext.runAsNonRoot=false")
+}

@@ -74,7 +74,7 @@ func (p *Project) WithImages(images Images) (values projectchart.Values, warning
 				warnings = append(warnings, warning)
 			}
 		case isChart && p.options.Given.App(name).SecurityContext["runAsNonRoot"] == nil:
-			warnings = append(warnings, fmt.Sprintf("The chart starts %s only if its image has a number other than 0 as its user. "+
+			warnings = append(warnings, fmt.Sprintf("The chart forbids root, so it starts %s only if its image has a number as its user. "+
 				"Otherwise add --set apps.%[1]s.securityContext.runAsNonRoot=false, or give the number in runAsUser", name))
 		}
 		values.Apps[name] = app
