@@ -49,6 +49,9 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 			status.Timers++
 			status.TimerDue(job.due.time())
 		}
+		if e.passOverRetries(job, status) {
+			continue
+		}
 		if status.Due(job.due.time()); !p.Until.IsZero() {
 			e.forecast(job, p, status, func(to time.Time) { postponed[job] = to })
 		}
@@ -83,13 +86,46 @@ func (r *route) probe(status *testapi.Status) {
 	}
 }
 
-func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status, postpone func(to time.Time)) {
+// hopelessFailures is the number of failures after which the clock of a test no longer stops for each retry of a firing.
+const hopelessFailures = 100
+
+// passOverRetries reports whether a job is retried without end, and notes only the last retries before its next firing. For
+// example, a test advances by a week, and has no handler for a job. Its 60,000 retries would take half an hour.
+func (e *engine) passOverRetries(job *entry, status *testapi.Status) bool {
+	if job.failures() < hopelessFailures {
+		return false
+	}
+	if job.unhandled == 0 && job.definition().hasPolicy() {
+		return false
+	}
+	plan, isValid := e.planOf(job)
+	if !isValid {
+		return false
+	}
+	next, repeats := plan.Next(job.planned.time(), job.count+1)
+	if !repeats {
+		return true
+	}
+	lastRetries := next.Add(-time.Minute)
+	if !lastRetries.After(job.due.time()) {
+		return false
+	}
+	status.Due(lastRetries)
+	return true
+}
+
+// planOf returns false for a job that will not fire again.
+func (e *engine) planOf(job *entry) (schedule.Plan, bool) {
 	d := job.definition()
 	s, err := e.schedule(d.schedule)
-	if err != nil || d.expired(job.planned) {
+	return schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}, err == nil && !d.expired(job.planned)
+}
+
+func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status, postpone func(to time.Time)) {
+	plan, isValid := e.planOf(job)
+	if !isValid {
 		return
 	}
-	plan := schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}
 	status.PlanSeries(p, testapi.Series{
 		Name: job.describe, First: job.due.time(), Postpone: postpone,
 		Next:  func(previous time.Time, done uint32) (time.Time, bool) { return plan.Next(previous, job.count+done) },
