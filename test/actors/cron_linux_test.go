@@ -48,6 +48,7 @@ type cronReplica struct {
 func (a *cronApp) replica(resources string) *cronReplica {
 	r := &cronReplica{held: make(chan time.Time), status: make(chan int, 1)}
 	mux := http.NewServeMux()
+	mux.HandleFunc("POST /job/later", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("POST /report", func(w http.ResponseWriter, request *http.Request) {
 		at, err := time.Parse(time.RFC3339, request.Header.Get("scheduledTimeUTC"))
 		assert.NoError(a.T, err)

@@ -143,6 +143,7 @@ func TestHelpListsEveryFlag(t *testing.T) {
 	for line := range strings.Lines(help) {
 		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "--"); ok {
 			name, _, _ = strings.Cut(name, " ")
+			name = strings.TrimSuffix(name, "[=true|false]")
 			require.True(t, known[name], "--%s is in the help only", name)
 			delete(known, name)
 		}

@@ -131,7 +131,8 @@ func TestRequestsAboutAnotherApp(t *testing.T) {
 		allowed, denied := through(shop), through(kiosk)
 		own := shop.run("call-child", api.WithInstanceID(api.InstanceID(name)), api.WithInput("shop wait"))
 		for _, step := range []string{
-			"schedule RUNNING", "get RUNNING", "pause SUSPENDED", "resume RUNNING", "raise COMPLETED", "schedule RUNNING", "terminate TERMINATED", "purge ",
+			"schedule RUNNING", "get RUNNING", "pause SUSPENDED", "resume RUNNING", "raise COMPLETED", "purge ",
+			"schedule RUNNING", "terminate TERMINATED", "schedule RUNNING", "terminate TERMINATED", "purge ",
 		} {
 			operation, after, _ := strings.Cut(step, " ")
 			require.Equal(t, codes.PermissionDenied, status.Code(denied[operation](name)), "%s %s", name, step)

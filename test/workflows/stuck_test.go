@@ -15,7 +15,7 @@ import (
 
 func TestAnOperatorFreesTheParentsOfStalledChildren(t *testing.T) {
 	t.Parallel()
-	a := startApp(rig.NewMachine(t), "shop", rig.Given{})
+	a := startApp(rig.NewMachine(t), "shop", rig.Given{Config: configuration("{workflow: {onCodeMismatch: fail}}")}) // the SDK stalls them
 	deploy := func(version string) (stop func()) {
 		registry := task.NewTaskRegistry()
 		require.NoError(t, registry.AddWorkflowN("parent", func(ctx *task.WorkflowContext) (any, error) {
