@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
@@ -28,6 +29,7 @@ func errNoTarget() *apierror.Error {
 // errInvoke is the error of a call that got no response from the target.
 func errInvoke(target string, err error) *apierror.Error {
 	const format = "failed to invoke, id: %s, err: %w"
+	target = credential.Mask(target) // A URL may have a password, and apps log this error.
 	if admission.IsBusy(err) {
 		return admission.Relay(fmt.Errorf(format, target, withoutCode{err}))
 	}

@@ -166,6 +166,7 @@ func respond(res *http.Response) {
 // serve responds on the app's port: /echo with what it was sent, /fail with an
 // error. It prints what is sent to /event, and to /picky, which fails until the file APP_ID.fixed exists.
 func serve() {
+	http.HandleFunc("POST /job/leap", func(http.ResponseWriter, *http.Request) {})
 	http.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		check(err)
