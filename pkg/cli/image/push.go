@@ -94,6 +94,9 @@ func (c Client) explain(ref name.Tag, err error) error {
 	)
 	registry := ref.RegistryStr()
 	switch {
+	case errors.As(err, &unknownCA): // It comes first, because a registry on this machine is then also asked without TLS.
+		return fmt.Errorf("the registry %s has a certificate that this machine does not trust: %w; put its authority into /etc/docker/certs.d/%[1]s/ca.crt or "+
+			"~/.docker/certs.d/%[1]s/ca.crt, or on Linux name it in SSL_CERT_FILE", registry, unknownCA)
 	case errors.As(err, &response) && response.StatusCode == http.StatusUnauthorized:
 		return fmt.Errorf("the registry %s requires authentication: run \"%s login %[1]s\", or another tool that writes ~/.docker/config.json", registry, cmp.Or(c.Engine, "docker"))
 	case errors.As(err, &response) && response.StatusCode == http.StatusForbidden:
@@ -102,9 +105,6 @@ func (c Client) explain(ref name.Tag, err error) error {
 		return fmt.Errorf("the registry %s responds: %w", registry, response)
 	case errors.As(err, &lookup):
 		return fmt.Errorf("the registry %s cannot be found: %w; check its name", registry, lookup)
-	case errors.As(err, &unknownCA):
-		return fmt.Errorf("the registry %s has a certificate that this machine does not trust: %w; put its authority into /etc/docker/certs.d/%[1]s/ca.crt or "+
-			"~/.docker/certs.d/%[1]s/ca.crt, or on Linux name it in SSL_CERT_FILE", registry, err)
 	case errors.As(err, &network):
 		if errors.As(err, &request) {
 			err = request.Err

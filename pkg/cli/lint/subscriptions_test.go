@@ -32,7 +32,7 @@ func TestTargetsOfSubscriptions(t *testing.T) {
 		`{raiseEvent: {name: e, id: "1", orStart: {name: w, input: tenant}}}`:             problem + "raiseEvent.orStart.input: column 1",
 		`{startWorkflow: {name: w, orStart: {name: w}}}`:                                  problem + "startWorkflow.orStart: only raiseEvent has it",
 		`{raiseEvent: {name: e}}`:                                                         problem + "raiseEvent.id: missing",
-		`{raiseEvent: {name: e, id: orderId}}`:                                            problem + `raiseEvent.id: column 1 of "orderId": undeclared reference to 'orderId' (in container ''); this is a CEL`,
+		`{raiseEvent: {name: e, id: orderId}}`:                                            problem + `raiseEvent.id: column 1 of "orderId": undeclared reference to 'orderId'; this is a CEL`,
 		"raiseEvent:\n          name: e\n          id: event.id == 'a'":                   `s.yaml:11: spec.routes.rules[0].raiseEvent.id: "event.id == 'a'" is a bool, not a string`,
 		`{startWorkflow: {name: w, input: type(1)}}`:                                      problem + `startWorkflow.input: "type(1)" is a type`,
 		`{invokeActor: {type: dapr.internal.a, method: m, id: event.id}}`:                 problem + "invokeActor.type: types that begin with",

@@ -148,12 +148,7 @@ func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failu
 	}
 	proxy := httputil.ReverseProxy{
 		Transport: l.http, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
-		Rewrite: func(r *httputil.ProxyRequest) {
-			p.rewrite(r)
-			if r.Out.Body != nil {
-				r.Out.Body = body
-			}
-		},
+		Rewrite: p.rewrite,
 		ModifyResponse: func(res *http.Response) error {
 			closeIfUnread()
 			if p.grpc {
@@ -171,7 +166,9 @@ func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failu
 	}
 	w.Header()["Content-Type"] = nil                     // or net/http would guess one for a response that has none
 	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 is always duplex
-	proxy.ServeHTTP(w, r)
+	attempt := r.WithContext(r.Context())
+	attempt.Body = body // The proxy closes it, which for the request's own would wait until the app has sent the rest.
+	proxy.ServeHTTP(w, attempt)
 	return failure
 }
 
@@ -194,7 +191,7 @@ func (p apiPort) rewrite(r *httputil.ProxyRequest) {
 type requestBody struct {
 	body io.ReadCloser
 	// interrupts says that closing body interrupts its Read. A gRPC stream cannot end while the transport waits for
-	// the app's next message, and ReverseProxy's own body would not pass Close on.
+	// the app's next message.
 	interrupts          bool
 	read, ended, closed atomic.Bool
 }
