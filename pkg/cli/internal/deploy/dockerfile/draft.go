@@ -88,7 +88,7 @@ var languages = []language{
 	{
 		name: "csharp", title: "C#", add: (*steps).addDotnet, images: regexp.MustCompile(`dotnet`),
 		programs:  regexp.MustCompile(`^dotnet$`),
-		manifests: []string{"*.csproj"}, outputs: []string{"**/bin", "**/obj"},
+		manifests: []string{"*.csproj"}, outputs: []string{"**/bin", "**/obj", "**/launchSettings.json"}, // That file chooses the mode for development.
 	},
 }
 

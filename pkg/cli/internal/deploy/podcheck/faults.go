@@ -148,6 +148,9 @@ func (o observation) faults(components []string) (faults []Fault) {
 	return faults
 }
 
+// unlisted has the categories of components that a healthy sidecar may not list. Only a pipeline loads middleware.
+var unlisted = []string{"middleware", "nameresolution", "workflow"}
+
 // requiredComponents returns the names of the components without which an app's sidecar is not complete.
 func requiredComponents(objects []*unstructured.Unstructured, appID string) (names []string) {
 	for _, object := range objects {
@@ -156,7 +159,8 @@ func requiredComponents(objects []*unstructured.Unstructured, appID string) (nam
 		}
 		typ, _, _ := unstructured.NestedString(object.Object, "spec", "type")
 		isOptional, _, _ := unstructured.NestedBool(object.Object, "spec", "ignoreErrors")
-		if !isOptional && !strings.HasPrefix(typ, "middleware.") { // Only a pipeline loads middleware.
+		category, _, _ := strings.Cut(typ, ".")
+		if !isOptional && !slices.Contains(unlisted, category) {
 			names = append(names, object.GetName())
 		}
 	}

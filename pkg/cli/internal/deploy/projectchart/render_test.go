@@ -107,6 +107,9 @@ func TestTheAppsHealthDecidesItsProbes(t *testing.T) {
 	assert.NotNil(t, unchecked.StartupProbe.TCPSocket)
 	assert.Nil(t, unchecked.LivenessProbe)
 
+	served := mustRender(t, shop(), "apps: {orders: {service: ClusterIP}}").pod(t, "orders").Spec.Containers[0]
+	assert.Equal(t, shop().Apps["orders"].Port, served.StartupProbe.TCPSocket.Port.IntValue())
+
 	own := mustRender(t, shop(), "defaults: {livenessProbe: {tcpSocket: {port: 8080}}}").pod(t, "orders")
 	assert.Nil(t, own.Spec.Containers[0].LivenessProbe.HTTPGet)
 	assert.Equal(t, 8080, own.Spec.Containers[0].LivenessProbe.TCPSocket.Port.IntValue())

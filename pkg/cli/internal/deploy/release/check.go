@@ -83,8 +83,9 @@ func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, obj
 		if j := slices.IndexFunc(deployments, func(o *unstructured.Unstructured) bool { return o.GetName() == appID }); j >= 0 {
 			next = deployments[j]
 		}
-		isStoppedWithoutWorkflows := *running[i].Spec.Replicas == 0 && !d.Facts.Last.HasWorkflows(appID)
-		if isStoppedWithoutWorkflows || next != nil && hasSameCode(&running[i], next) {
+		need := d.Facts.NeedOfCheck(d.plan, appID)
+		isUnchanged := need == plan.IfChanged && next != nil && hasSameCode(&running[i], next)
+		if need == plan.Never || isUnchanged {
 			continue
 		}
 		report, err := d.checkApp(ctx, appID, next, objects, recent)

@@ -11,6 +11,9 @@ So a pod that the injector has missed cannot replace a working one either.
 {{- if or $hasHealthCheck .livenessProbe }}
 {{- $_ := set $probes "startupProbe" (merge (dict "periodSeconds" 1 "failureThreshold" 900) $ask) }}
 {{- $_ := set $probes "livenessProbe" (merge (dict "periodSeconds" 10 "failureThreshold" 6) $ask) }}
+{{- else if .service }}
+{{- /* The kubelet calls the pod's address, as the Service does. A server that listens only on 127.0.0.1 fails. */}}
+{{- $_ := set $probes "startupProbe" (dict "tcpSocket" (dict "port" (int .port)) "periodSeconds" 1 "failureThreshold" 900) }}
 {{- else }}
 {{- $_ := set $probes "startupProbe" (dict "tcpSocket" (dict "port" 3501) "periodSeconds" 1 "failureThreshold" 180) }}
 {{- end }}
