@@ -68,7 +68,7 @@ const daprdEnvironment = `
 
 // usage matches one flag in the help text: name, type, meaning.
 var (
-	usage     = regexp.MustCompile(`^ +(?:-\w, )?--([a-z0-9-]+)(?: ([a-zA-Z]+))? {2,}(.*)$`)
+	usage     = regexp.MustCompile(`^ +(?:-\w, )?--([a-z0-9-]+)(?: ([a-zA-Z]+)|\[=true\|false\])? {2,}(.*)$`)
 	byDefault = regexp.MustCompile(` \(default (?:"([^"]*)"|([^" ]+))\)$`)
 )
 
