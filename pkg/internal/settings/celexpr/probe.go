@@ -61,8 +61,10 @@ func (in *instrumentation) call(id int64, c ast.CallExpr) ast.Expr {
 		operands = append(operands, c.Target())
 	}
 	operands = append(operands, c.Args()...)
+	// The loops of map and filter append in place only if that step keeps its shape. Otherwise they take quadratic time.
+	appends := function == operators.Add && operands[1].Kind() == ast.ListKind
 	switch {
-	case hasFixedCost(function):
+	case hasFixedCost(function), appends:
 	case len(operands) == 1:
 		operands[0] = in.wrap(operands[0], (*meter).chargeText)
 	case len(operands) == 2:
