@@ -10,8 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
-// checkProjectVolumes looks for the projects of "dapr deploy" whose data has vanished. It says nothing about a cluster
-// without such a project, or to a user who could not have deployed one.
+// checkProjectVolumes looks for the projects of "dapr deploy" whose data has vanished. It says nothing to a user who
+// could not have deployed one.
 func checkProjectVolumes(ctx context.Context, s *snapshot) (found []Finding, err error) {
 	ours := metav1.ListOptions{LabelSelector: kubernetes.ManagedByLabel + "=" + kubernetes.FieldManager}
 	leases, err := s.Client.Clientset.CoordinationV1().Leases(s.apps).List(ctx, ours)
@@ -39,6 +39,9 @@ func checkProjectVolumes(ctx context.Context, s *snapshot) (found []Finding, err
 				WithEffect("its data is gone, unless you have restored a snapshot").
 				WithFix(`deploy the project again, and follow the steps that the command names`))
 		}
+	}
+	if len(found) == 0 {
+		found = append(found, okay("no deployed project has lost a volume"))
 	}
 	return found, nil
 }

@@ -839,12 +839,12 @@ func TestDecodeJSONErrors(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		`{}`:                                 "at byte 1: want array, got object",
-		`[{"key":1}]`:                        "at byte 9, in key: want string, got number",
-		`[{"count":"x"}]`:                    "at byte 13, in count: want number, got string",
-		`[{"sure":null},{"sure":{}}]`:        "at byte 24, in sure: want bool, got object",
-		`[{"metadata":[]}]`:                  "at byte 14, in metadata: want object, got array",
-		`[{"metadata":{"a":1}}]`:             "at byte 19, in metadata: want string, got number",
-		`[{"options":{"concurrency":true}}]`: "at byte 31, in options.concurrency: want string, got bool",
+		`[{"key":1}]`:                        "at byte 9, in 0.key: want string, got number",
+		`[{"count":"x"}]`:                    "at byte 13, in 0.count: want number, got string",
+		`[{"sure":null},{"sure":{}}]`:        "at byte 24, in 1.sure: want bool, got object",
+		`[{"metadata":[]}]`:                  "at byte 14, in 0.metadata: want object, got array",
+		`[{"metadata":{"a":1}}]`:             "at byte 19, in 0.metadata.a: want string, got number",
+		`[{"options":{"concurrency":true}}]`: "at byte 31, in 0.options.concurrency: want string, got bool",
 		`[{]`:                                "invalid character ']' looking for beginning of object key string",
 	} {
 		var v []body

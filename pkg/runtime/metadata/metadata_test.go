@@ -67,7 +67,7 @@ func TestJSON(t *testing.T) {
 		"workers":    {&response{Workflows: &runtimev1.MetadataWorkflows{ConnectedWorkers: 2}}, `{"workflows":{"connectedWorkers":2}}`},
 		"text": {
 			&response{ExtendedMetadata: map[string]string{"b": "<ü>\u2028\n", "actorRuntime": "{"}},
-			`{"extended":{"actorRuntime":"{","b":"<ü>` + "\u2028" + `\n"}}`,
+			`{"extended":{"actorRuntime":"{","b":"<ü>\u2028\n"}}`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

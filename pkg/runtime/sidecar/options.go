@@ -583,15 +583,7 @@ func usageError(f *pflag.FlagSet, err error) error {
 	if !errors.As(err, &invalid) {
 		return &UsageError{err.Error()}
 	}
-	reason := errors.Unwrap(invalid)
-	var number *strconv.NumError
-	if errors.As(reason, &number) {
-		reason = errors.New("must be a whole number")
-		if number.Func == "ParseBool" {
-			reason = errors.New("must be true or false")
-		}
-	}
-	return &UsageError{fmt.Sprintf("--%s %q: %v", invalid.GetFlag().Name, invalid.GetValue(), reason)}
+	return &UsageError{fmt.Sprintf("--%s %q: %v", invalid.GetFlag().Name, invalid.GetValue(), errors.Unwrap(invalid))}
 }
 
 type helpRequest struct{ usage string }

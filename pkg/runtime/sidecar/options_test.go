@@ -117,7 +117,7 @@ func TestParseOptionsErrors(t *testing.T) {
 		{"unknown flag, nothing near", []string{"--zzzzzzzzzz", "a"}, "unknown flag --zzzzzzzzzz; run daprd --help for the flags"},
 		{"one dash", []string{"-ap-id", "a"}, "unknown flag --ap-id; did you mean --app-id?"},
 		{"one letter", []string{"-z"}, "unknown flag -z; run daprd --help for the flags"},
-		{"not a number", []string{"--app-health-threshold", "many"}, `--app-health-threshold "many": must be a whole number`},
+		{"not a number", []string{"--app-health-threshold", "many"}, `--app-health-threshold "many": must be an integer`},
 		{"not a bool", []string{"--enable-metrics=perhaps"}, `--enable-metrics "perhaps": must be true or false`},
 		{"bad port", []string{"--app-id", "a", "--dapr-http-port", "99999"}, `--dapr-http-port "99999": must be a port number from 1 to 65535`},
 		{"same port twice", []string{"--app-id", "a", "--app-port", "3500"}, "--app-port and --dapr-http-port are both 3500: give each its own port"},

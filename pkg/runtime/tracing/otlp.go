@@ -49,6 +49,9 @@ func repairAttributes(attributes []*commonv1.KeyValue) {
 }
 
 func repairValue(v *commonv1.AnyValue) {
+	if text := v.GetBytesValue(); text != nil { // The exporter sends invalid text as bytes, which viewers show in Base64.
+		v.Value = &commonv1.AnyValue_StringValue{StringValue: string(text)}
+	}
 	if s, ok := v.GetValue().(*commonv1.AnyValue_StringValue); ok {
 		repair(&s.StringValue)
 	}

@@ -342,7 +342,7 @@ func TestACallGoesOnWithItsState(t *testing.T) {
 func TestRequestsStayAtTheOrigin(t *testing.T) {
 	other := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("another origin has got a request") }))
 	_, err := try(t, overHTTP, serve(t, http.RedirectHandler(other, http.StatusTemporaryRedirect)))
-	require.ErrorContains(t, err, "the server refers the sidecar to "+other)
+	require.ErrorContains(t, err, other+`": redirect not followed: target is outside the origin`)
 
 	_, err = try(t, `sse: {url: %q}`, serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
