@@ -3,6 +3,7 @@ package engine_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -41,7 +42,7 @@ var charging = map[string]task.Workflow{
 
 // startAndSettle starts the instance "i", and gives it the time to end.
 func (env *environment) startAndSettle(name, input string) error {
-	defer time.Sleep(time.Minute)
+	defer synctest.Sleep(time.Minute)
 	return env.engine().Create(env.t.Context(), &protos.CreateInstanceRequest{Name: name, InstanceId: "i", Input: text(input)})
 }
 
