@@ -59,7 +59,11 @@ func (s *suite) reencryption(t *testing.T) {
 	if len(current.get(t, "old").Data) == 0 {
 		t.Skip("two sidecars cannot share this store")
 	}
-	noError(t, former.trySave(t, "expiring", `1`, ttl("1000")))
+	var lifetime state.Condition
+	if s.has(TTL) { // Another store refuses it.
+		lifetime = ttl("1000")
+	}
+	noError(t, former.trySave(t, "expiring", `1`, lifetime))
 	hasActors := s.has(Transactions) && s.has(ETags)
 	if hasActors {
 		noError(t, former.block.TransactActorKeys(t.Context(), "cart", "1", []state.Operation{upsert("items", `1`, state.Condition{})}))
