@@ -36,6 +36,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	var undecryptable bool
 	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now(), OnlyAwaited: httpapi.Query(r, "awaited") == "true"}
 	facts.OmitsWaits = b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.OmitsWaits })
+	facts.AwaitsAnyTask = b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.AwaitsAnyTask })
 	facts.TimeLimit = func(activity string) time.Duration { return b.timeLimit(activity).Duration }
 	err := b.on(ctx, id, "", storeOnly, func(ctx context.Context) (err error) {
 		if summary, err = b.records.Get(ctx, id); errors.Is(err, record.ErrNotFound) {

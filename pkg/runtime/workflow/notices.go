@@ -36,7 +36,7 @@ func (b *Block) noteIdleTurn(req *protos.WorkflowRequest, res *protos.WorkflowRe
 // waits with a timeout, a wait for an event looks like an await that the SDK never resumes. So this source finds no symptom.
 func (b *Block) hintAtUnknownWait(ctx context.Context) []symptom.Symptom {
 	id := b.lastIdle.Swap(nil)
-	if id == nil || !b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.OmitsWaits }) {
+	if id == nil || !b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.AwaitsAnyTask }) {
 		return nil
 	}
 	instance, err := b.records.Load(ctx, *id)

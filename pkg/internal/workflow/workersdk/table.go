@@ -44,6 +44,7 @@ var table = []SDK{
 	{
 		Language: "javascript", Title: "JavaScript", library: "connect-es", // from 3.19
 
+		OmitsWaits:     true,
 		RejectsStalled: true, // This is not tested, and RUNNING is safe either way.
 		Patch:          `if (ctx.isPatched("NAME"))`,
 		Versions:       NoVersions,
@@ -73,9 +74,10 @@ var table = []SDK{
 	{
 		Language: "dotnet", Title: ".NET", library: "grpc-dotnet",
 
-		OmitsWaits: true,
-		Patch:      `if (context.IsPatched("NAME"))`,
-		Versions:   VersionInName,
+		OmitsWaits:    true,
+		AwaitsAnyTask: true,
+		Patch:         `if (context.IsPatched("NAME"))`,
+		Versions:      VersionInName,
 
 		missingWorkflow: []string{"Workflow '%s' is not registered in this app.", "No orchestrator task named '%s' was found."},
 		missingActivity: []string{"Activity '%s' not found", "No activity task named '%s' was found."},

@@ -30,6 +30,8 @@ type SDK struct {
 	RecordsWaits bool
 	// OmitsWaits says that the SDK records no wait without a timeout, although it gives its timers an origin.
 	OmitsWaits bool
+	// AwaitsAnyTask says that code can await a task which is not from its context, and which the SDK never resumes.
+	AwaitsAnyTask bool
 	// SetOrderPerProcess says that a set has the same order throughout a process, and another in the next process.
 	SetOrderPerProcess bool
 	// RejectsStalled says that the SDK's client throws when it reads the status STALLED.

@@ -64,6 +64,8 @@ type Facts struct {
 	InQueue *workflowapi.Wait
 	// OmitsWaits says that the app's SDK records no wait without a timeout, although it gives its timers an origin.
 	OmitsWaits bool
+	// AwaitsAnyTask says that the code can await a task which its SDK never resumes.
+	AwaitsAnyTask bool
 	// OnlyAwaited leaves out the timers that seem to have lost their race, and the waits that an early event seems to have
 	// ended. That is a guess, so it is only for people.
 	OnlyAwaited bool
@@ -494,7 +496,7 @@ func (f *Facts) recovery() string {
 }
 
 // mayRaceUnrecorded reports whether a step is a timer that may be the deadline of an unrecorded wait. Node's SDK records
-// no waits, and gives its timers no origin.
+// no waits, and up to 3.18 gives its timers no origin.
 func (f *Facts) mayRaceUnrecorded(step *event) bool {
 	timer := step.GetTimerCreated()
 	if timer.GetCreateTimer() != nil {
@@ -559,7 +561,7 @@ func quoted(text string) string {
 // unknownWait describes a wait that the history does not show.
 func unknownWait(f Facts, openSteps int) string {
 	what := "perhaps an event whose name the SDK does not record"
-	if f.OmitsWaits && openSteps == 0 {
+	if f.AwaitsAnyTask && openSteps == 0 {
 		what += ", or a task that is not from the workflow's context, such as Task.Delay, after which it never goes on"
 	}
 	return what

@@ -147,7 +147,7 @@ func TestWaits(t *testing.T) {
 			history: []string{start, `eventId:1 taskScheduled{}`, turn, raised, turn, `taskCompleted{taskScheduledId:1}`, "eventId:2" + wait}, facts: forPeople,
 			want: []string{"event since 00:06 until 01:00: the event go -> dapr workflow raise-event a/go"},
 		},
-		".NET: no open step": {history: []string{start}, facts: explain.Facts{OmitsWaits: true}, want: []string{
+		".NET: no open step": {history: []string{start}, facts: explain.Facts{OmitsWaits: true, AwaitsAnyTask: true}, want: []string{
 			"event since 00:00" + strings.Replace(unrecorded, " ->", ", or a task that is not from the workflow's context, such as Task.Delay, after which it never goes on ->", 1),
 		}},
 		".NET: a timer": {history: lostRace[:2], facts: explain.Facts{OmitsWaits: true}, want: []string{
