@@ -65,7 +65,7 @@ linters:
               desc: import only pkg/proto
         project:
           list-mode: lax
-          files: ["$all", "!$test", "!**/*test/*.go", "!**/test/helpers/rig/*.go"]
+          files: ["$all", "!$test", "!**/*test/*.go", "!**/test/helpers/rig/*.go", "!**/test/helpers/programs/syncs.go"]
           deny:
             - pkg: log$
               desc: use a *slog.Logger that the caller passes

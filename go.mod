@@ -28,7 +28,6 @@ require (
 	github.com/apache/pulsar-client-go v0.21.0
 	github.com/aws/aws-msk-iam-sasl-signer-go v1.0.4
 	github.com/aws/aws-sdk-go-v2 v1.52.1
-	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.8.5
 	github.com/aws/aws-sdk-go-v2/feature/dynamodb/attributevalue v1.21.36
 	github.com/aws/aws-sdk-go-v2/feature/rds/auth v1.7.27
 	github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager v0.1.4
@@ -189,6 +188,7 @@ require (
 	github.com/ardielle/ardielle-go v1.5.2 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/asaskevich/govalidator v0.0.0-20230301143203-a9d515a09cc2 // indirect
+	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.8.5 // indirect
 	github.com/aws/aws-sdk-go-v2/config v1.32.40 // indirect
 	github.com/aws/aws-sdk-go-v2/credentials v1.19.39 // indirect
 	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.18.40 // indirect

@@ -20,39 +20,28 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 		return
 	}
 	name := p.key.Value
-	field, hint := child(path, name), ""
+	field := child(path, name)
 	likely, nearMiss := yamlfile.Likely(name, known)
 	inConfiguration := d.root == reflect.TypeFor[Configuration]()
-	misplaced := inConfiguration && restrictsAccess("spec."+name+".")
-	losesRules := inConfiguration && holds(field, p.value, isAccessField)
-	losesScopes := !inConfiguration && likely == "" && isScopes(name, p.value) && d.lacksScopes()
-	losesLimit := inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning))
+	lost := loss{
+		place:  inConfiguration && restrictsAccess("spec."+name+"."),
+		rules:  inConfiguration && holds(field, p.value, isAccessField),
+		scopes: !inConfiguration && likely == "" && isScopes(name, p.value) && d.lacksScopes(),
+		limit:  inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning)),
+	}
 	inRetries := strings.HasPrefix(path, retryEntries)
-	if _, top := fieldsOf(d.root)[name]; likely != "" {
-		hint = fmt.Sprintf("; did you mean %s?", likely)
-	} else if losesScopes {
-		hint = "; did you mean the top-level scopes, beside spec?"
-	} else if top {
-		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", name)
-	} else if misplaced {
-		hint = "; it restricts access only directly below spec, so correct its indentation"
-	} else if losesLimit {
-		hint = "; " + maxRunningPlace
-	} else if restrictsAccess(field) {
-		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
-	} else if losesRules {
-		hint = "; it has rules of access, so correct its name or its indentation"
-	} else if inRetries {
-		hint = "; known are " + strings.Join(known, ", ")
+	hint := fmt.Sprintf("; did you mean %s?", likely)
+	if likely == "" {
+		hint = d.hintWithoutTypo(path, name, known, lost)
 	}
 	d.fail(p.key.Line, field, "unknown field%s", hint)
 	if len(d.errs) > maxMistakes {
 		return
 	}
 	e := d.errs[len(d.errs)-1]
-	losesProtection := misplaced || losesRules || losesScopes || restrictsAccess(field)
-	e.Harmless = !losesProtection && !losesLimit && !misdirects(path, p.value, set)
-	if losesScopes {
+	losesProtection := lost.place || lost.rules || lost.scopes || restrictsAccess(field)
+	e.Harmless = !losesProtection && !lost.limit && !misdirects(path, p.value, set)
+	if lost.scopes {
 		e.Meant = "scopes"
 	}
 	if inRetries && (p.value.ShortTag() == "!!null" || likely == "name") { // In {name: charge, refund}, refund is a field.
@@ -67,6 +56,31 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	if selectsApps || protects {
 		e.Harmless = false
 	}
+}
+
+// loss says what ignoring an unknown field would lose: a section on access in the wrong place, rules, scopes or a limit.
+type loss struct{ place, rules, scopes, limit bool }
+
+// hintWithoutTypo returns the advice for an unknown field that resembles no known one, or "".
+func (d *decoder) hintWithoutTypo(path, name string, known []string, lost loss) string {
+	_, isTopLevel := fieldsOf(d.root)[name]
+	switch {
+	case lost.scopes:
+		return "; did you mean the top-level scopes, beside spec?"
+	case isTopLevel:
+		return fmt.Sprintf("; did you mean the top-level %s, beside spec?", name)
+	case lost.place:
+		return "; it restricts access only directly below spec, so correct its indentation"
+	case lost.limit:
+		return "; " + maxRunningPlace
+	case restrictsAccess(child(path, name)):
+		return " in a section that restricts access; known are " + strings.Join(known, ", ")
+	case lost.rules:
+		return "; it has rules of access, so correct its name or its indentation"
+	case strings.HasPrefix(path, retryEntries):
+		return "; known are " + strings.Join(known, ", ")
+	}
+	return ""
 }
 
 // typosOf returns the typos that stand for the field, for a section above it, or for a field below it.

@@ -127,17 +127,17 @@ func TestTheOnlyCopyOfTheJobsHasABackup(t *testing.T) {
 	const database = "dapr_scheduler.postgresql.secretName=db"
 	c := loadChart(t)
 	for changes, want := range map[string]bool{
-		"":                                                 true,
-		"global.ha.enabled=true":                           true,
-		"schedulerBackup.enabled=false":                    false,
-		"global.scheduler.enabled=false":                   false,
-		"global.scheduler.awaitsStorage=true":              false,
-		"global.mtls.enabled=false":                        false,
-		database:                                           false,
-		database + " schedulerBackup.enabled=true":         true,
-		database + " dapr_scheduler.moveJobsTo=etcd":       true,
-		database + " dapr_scheduler.moveJobsTo=postgresql": false,
-		"dapr_scheduler.cluster.inMemoryStorage=true":      false,
+		"":                                    true,
+		"global.ha.enabled=true":              true,
+		"schedulerBackup.enabled=false":       false,
+		"global.scheduler.enabled=false":      false,
+		"global.scheduler.awaitsStorage=true": false,
+		"global.mtls.enabled=false":           false,
+		database:                              false,
+		database + " schedulerBackup.enabled=true":                                      true,
+		database + " dapr_scheduler.moveJobsTo=etcd":                                    true,
+		database + " dapr_scheduler.moveJobsTo=postgresql":                              false,
+		"dapr_scheduler.cluster.inMemoryStorage=true":                                   false,
 		"dapr_scheduler.etcdEmbed=false dapr_scheduler.etcdClientEndpoints={etcd:2379}": false,
 	} {
 		require.Equal(t, want, strings.Contains(render(t, c, strings.Fields(changes)...), "command: [/scheduler, backup]"), changes)

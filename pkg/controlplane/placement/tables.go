@@ -141,7 +141,7 @@ func newUpdates(t tables, version uint64, replication int64) *updates {
 func (u *updates) newOrder(operation string, entries tables) *placementv1.PlacementOrder {
 	return &placementv1.PlacementOrder{Operation: operation, Version: u.version, Tables: &placementv1.PlacementTables{
 		Entries: entries, ReplicationFactor: u.replication,
-		Version: strconv.FormatUint(u.version, 10), // old sidecars only read this field
+		Version: strconv.FormatUint(u.version, 10), //nolint:staticcheck // old sidecars only read this field
 	}}
 }
 

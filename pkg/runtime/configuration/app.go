@@ -95,7 +95,7 @@ func (b *Block) tellApp(subscribed context.Context, store, id string, items Item
 			})
 		}
 		if subscribed.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // the app wants no more changes, so none has failed
 		}
 		b.record(store, key, err)
 		if err == nil {

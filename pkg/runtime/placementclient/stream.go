@@ -204,7 +204,7 @@ func (s *stream) report() *placementv1.Host {
 	return &placementv1.Host{
 		Operation: placementv1.HostOperation_REPORT,
 		Name:      s.o.Address, Port: port, Id: s.o.AppID, Namespace: s.o.Namespace, Entities: s.reported,
-		ApiLevel: apiLevel, // older placements read it
+		ApiLevel: apiLevel, //nolint:staticcheck // older placements read it
 	}
 }
 

@@ -94,7 +94,7 @@ func TestZipkinFormat(t *testing.T) {
 	require.Equal(t, zipkin.Annotation{Timestamp: got[0].Timestamp, Value: `link 01000000000000000000000000000000-0200000000000000: {"why":"parent` + "\uFFFD" + `"}`}, notes[0])
 	require.Equal(t, "woke\uFFFD", notes[1].Value)
 	require.Contains(t, notes[2].Value, `retry: {"attempt":"2","hosts":`)
-	require.Equal(t, `exception: {"exception.message":"no luck` + "\uFFFD" + `","exception.type":"*errors.errorString"}`, notes[3].Value)
+	require.Equal(t, `exception: {"exception.message":"no luck`+"\uFFFD"+`","exception.type":"*errors.errorString"}`, notes[3].Value)
 	require.WithinDuration(t, time.Now(), time.UnixMicro(notes[3].Timestamp), time.Minute)
 	require.Equal(t, []string{"second", "", "", "shop"}, []string{got[1].Name, got[1].ParentID, got[1].Kind, got[1].Service()})
 	require.Empty(t, got[1].Tags)

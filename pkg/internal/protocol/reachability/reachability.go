@@ -104,8 +104,8 @@ type Check struct {
 
 // Order returns the order that carries c.
 func (c Check) Order() *placementv1.PlacementOrder {
-	text, _ := json.Marshal(c) // this type cannot fail
-	return &placementv1.PlacementOrder{Operation: CheckOrder, Tables: &placementv1.PlacementTables{Version: string(text)}}
+	text, _ := json.Marshal(c)                                                                                             // this type cannot fail
+	return &placementv1.PlacementOrder{Operation: CheckOrder, Tables: &placementv1.PlacementTables{Version: string(text)}} //nolint:staticcheck // Dapr no longer uses this field
 }
 
 // ReadCheck returns the Check in an order.

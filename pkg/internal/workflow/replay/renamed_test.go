@@ -48,9 +48,9 @@ func TestAChangedWaitIsAMismatch(t *testing.T) {
 func TestAPassedSleepMayBecomeAWait(t *testing.T) {
 	const sleep, fired, next = `{executionStarted{name:"w"}}, {eventId:1 timerCreated{createTimer{}}}`, `, {timerFired{timerId:1}}`, `, {eventId:2 taskScheduled{name:"pay"}}`
 	for history, fits := range map[string]bool{
-		sleep + fired + next:                       true,
-		sleep + fired:                              false, // A removed sleep would end the wait after it.
-		sleep + next + fired:                       false,
+		sleep + fired + next: true,
+		sleep + fired:        false, // A removed sleep would end the wait after it.
+		sleep + next + fired: false,
 		sleep + `, {timerFired{timerId:7}}` + next: false,
 	} {
 		var req protos.WorkflowRequest

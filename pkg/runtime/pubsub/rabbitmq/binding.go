@@ -190,7 +190,7 @@ func (b *binding) consume(ctx context.Context, c channel) error {
 	defer c.release()
 	select {
 	case <-b.wanted:
-	case <-c.NotifyClose(make(chan *amqp.Error, 1)):
+	case <-c.NotifyClose(make(chan *amqp.Error, 1)): //nolint:errcheck // the next attempt to connect reports the cause
 		return errLost
 	case <-ctx.Done():
 		return ctx.Err()

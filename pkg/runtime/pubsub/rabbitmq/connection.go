@@ -128,7 +128,7 @@ func (s *server) dial(ctx context.Context) (*connection, error) {
 		// The client closes the socket of a lost connection only after its writes, which may never end.
 		lost := c.NotifyClose(make(chan *amqp.Error, 1))
 		go func() {
-			<-lost
+			<-lost //nolint:errcheck // the next attempt to connect reports the cause
 			_ = c.socket.Close()
 		}()
 		return c, nil

@@ -56,9 +56,9 @@ func streams(ctx context.Context, c *redisclient.Client, glob string) (map[strin
 	all := make(map[string]bool)
 	scan := func(ctx context.Context, server redis.Cmdable) error {
 		keys := server.ScanType(ctx, 0, glob, 10*page, "stream").Iterator()
-		for keys.Next(ctx) {
+		for key := range keys.Vals(ctx) {
 			mu.Lock()
-			all[keys.Val()] = true
+			all[key] = true
 			mu.Unlock()
 		}
 		if err := keys.Err(); err != nil {

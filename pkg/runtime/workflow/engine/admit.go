@@ -97,6 +97,12 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		in.outbox.forgetActivity(execution, id)
 		return nil
 	}
+	return in.queueResult(r, id, result)
+}
+
+// queueResult queues the result that a step awaits, unless it is a failure after which the sidecar tries again.
+func (in *instance) queueResult(r *request, id int32, result *event) error {
+	d := in.data
 	absorbed := result.GetTaskFailed() != nil && in.absorbFailure(r, result)
 	if _, unsaved := d.unsavedAttempts[id]; absorbed && unsaved {
 		return errParked

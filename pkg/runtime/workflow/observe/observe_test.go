@@ -46,7 +46,7 @@ func TestLatencyCountsFromTheStartTimeAndNamesAreLimited(t *testing.T) {
 
 func TestTheTraceOfTheGoSDKGoesOnWhileTracingIsOff(t *testing.T) {
 	const trace, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
-	req := &protos.CreateInstanceRequest{ParentTraceContext: &protos.TraceContext{TraceParent: trace, SpanID: span}}
+	req := &protos.CreateInstanceRequest{ParentTraceContext: &protos.TraceContext{TraceParent: trace, SpanID: span}} //nolint:staticcheck // SDKs still send it
 	observe.New(observe.Options{}).Creating(t.Context(), req)(nil)
 	assert.Equal(t, "00-"+trace+"-"+span+"-01", req.GetParentTraceContext().GetTraceParent())
 }

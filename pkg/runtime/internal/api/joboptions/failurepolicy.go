@@ -30,16 +30,17 @@ func rewrite(value []byte, path ...string) ([]byte, error) {
 	if len(path) == 0 {
 		return inSeconds(value)
 	}
+	name := path[0] //nolint:gosec // the path is not empty
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(value, &fields) // what is no object has no fields
-	if fields[path[0]] == nil {
+	if fields[name] == nil {
 		return nil, nil
 	}
-	changed, err := rewrite(fields[path[0]], path[1:]...)
+	changed, err := rewrite(fields[name], path[1:]...)
 	if changed == nil {
 		return nil, err
 	}
-	fields[path[0]] = changed
+	fields[name] = changed
 	return json.Marshal(fields)
 }
 

@@ -74,15 +74,19 @@ func (p *probe) holds(c call) (bool, error) {
 	if waited, err := p.hasWaitedForCall(c, b); err != nil || waited {
 		return waited, err
 	}
-	// The call runs in the background, unless its retry policy hides a wait. If the end of the instance has stopped it, a
-	// compensation may also have undone it in advance.
+	return false, p.checkBackground(c, b, hasGoneOn)
+}
+
+// checkBackground refuses a call that seems to run in the background, if its retry policy hides a wait. If the end of the
+// instance has stopped it, a compensation may also have undone it in advance.
+func (p *probe) checkBackground(c call, b *batch, hasGoneOn bool) error {
 	alone, err := p.failingCall(c, b)
 	hidesWait := hasGoneOn && alone.blindPauses > p.idle.blindPauses
 	mayBeUndone := p.progress.Ended != nil && p.compensatesSince(c.beganAt)
 	if hidesWait || mayBeUndone {
-		return false, cmp.Or(err, p.undecidable(c))
+		return cmp.Or(err, p.undecidable(c))
 	}
-	return false, err
+	return err
 }
 
 // undecidable refuses an open call that the code may either need or have left.
