@@ -74,10 +74,9 @@ func (t *translator) network(name string, p pod) tree {
 	// An app's image may have no program for a health check. So this container has the check that "up --wait" needs: the
 	// sidecar is ready once the app listens. BusyBox's wget obeys http_proxy but not no_proxy.
 	url := fmt.Sprintf("http://127.0.0.1:%d/v1.0/healthz", portforward.SidecarPort)
-	service := tree{
-		"image": literal(t.values.Redis.Image), "entrypoint": []string{"sleep", "infinity"}, "init": true,
-		"healthcheck": healthCheck("wget", "-Y", "off", "-q", "-O", "/dev/null", url),
-	}
+	check := healthCheck("wget", "-Y", "off", "-q", "-O", "/dev/null", url)
+	check["retries"] = 30 // The container outlives an update of its app, and "up --wait" fails at once if it is unhealthy.
+	service := tree{"image": literal(t.values.Redis.Image), "entrypoint": []string{"sleep", "infinity"}, "init": true, "healthcheck": check}
 	slot := t.slotOf(name)
 	address := loopback(portforward.SidecarPort + slot)
 	t.Sidecars = append(t.Sidecars, address)
