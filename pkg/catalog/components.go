@@ -150,8 +150,8 @@ var all = []Component{
 		"create",
 	}, Settings: []string{
 		"connectionString", "consumerGroup", "consumerID", "direction", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHub", "eventHubNamespace",
-		"getAllMessageProperties", "messageRetentionInDays", "partitionCount", "resourceGroupName", "route", "storageAccountKey", "storageAccountName", "storageConnectionString",
-		"storageContainerName", "subscriptionID",
+		"getAllMessageProperties", "maxConcurrentHandlers", "messageRetentionInDays", "partitionCount", "resourceGroupName", "route", "storageAccountKey", "storageAccountName",
+		"storageConnectionString", "storageContainerName", "subscriptionID",
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
@@ -604,18 +604,18 @@ var all = []Component{
 		"maxawaitdurationms", "maxmessagescount", "trustanchorarn", "trustprofilearn",
 	}},
 	{Type: "pubsub.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Settings: []string{
-		"allowedTopics", "concurrencyMode", "connectionString", "consumerID", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHubNamespace", "getAllMessageProperties",
-		"messageRetentionInDays", "partitionCount", "protectedTopics", "publishingScopes", "resourceGroupName", "storageAccountKey", "storageAccountName", "storageConnectionString",
-		"storageContainerName", "subscriptionID", "subscriptionScopes",
+		"allowedTopics", "checkPointFrequencyPerPartition", "concurrencyMode", "connectionString", "consumerID", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHubNamespace",
+		"getAllMessageProperties", "maxConcurrentHandlers", "messageRetentionInDays", "partitionCount", "protectedTopics", "publishingScopes", "resourceGroupName", "storageAccountKey",
+		"storageAccountName", "storageConnectionString", "storageContainerName", "subscriptionID", "subscriptionScopes",
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword",
-		"certificatepath", "checkpointfrequencyperpartition", "clientcert", "clientid", "clientkey", "clientsecret", "consumergroup", "container",
-		"containername", "decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "eventhub", "maxawaitdurationms", "maxbulksubawaitdurationms",
-		"maxbulksubcount", "maxmessagescount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename", "spncertificate", "spncertificatefile",
-		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
-		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "consumergroup", "container", "containername",
+		"decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "eventhub", "maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount",
+		"maxmessagescount", "microsoftentraidauthmethods", "queue", "queueendpointurl", "queuename", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountqueue",
+		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
 	}},
 	{Type: "pubsub.azure.servicebus.queues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
@@ -743,8 +743,6 @@ var all = []Component{
 	}},
 	{Type: "search.in-memory", Version: "v1", Settings: []string{
 		"indexingDelay", "matchingStrategy", "timeout",
-	}, AlsoRead: []string{
-		"connectionstring",
 	}},
 	{Type: "search.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
 		"apiKey", "host", "timeout",

@@ -16,7 +16,7 @@ export default async ({ page, open, follow, done, check, dapr, until }) => {
   await done("The event was published");
 
   await open("workflows?app=shop");
-  await page.getByRole("row", { name: /Running w1 order needs the event approval Waiting for .*event/ }).waitFor();
+  await page.getByRole("row", { name: /Running w1 order "?needs the event approval"? Waiting for .*event/ }).waitFor();
   await check("workflows");
   await follow(page.getByRole("link", { name: "w1", exact: true }));
   await page.locator(".waits").getByText("event").first().waitFor();
