@@ -305,7 +305,8 @@ func (s *sender) fail(a *attempt, err error, buffered bool) outcome {
 	o := outcome{err: err}
 	leader := s.leader(a)
 	_, fromBroker := errors.AsType[*kerr.Error](err)
-	if !fromBroker && (buffered || a.lane != nil) {
+	_, wasHungUpOn := errors.AsType[*kgo.ErrFirstReadEOF](err) // also before the record has a partition
+	if !fromBroker && (buffered || a.lane != nil || wasHungUpOn) {
 		o.err = s.dialer.explain(leader, err)
 	}
 	hadLeader := a.lane != nil && (a.broker != anyBroker || leader != anyBroker)
