@@ -22,7 +22,7 @@ var recoveryBugs = []bug{
 	},
 	{
 		name: "a takeover sends nothing", file: "runtime/workflow/engine/reconcile.go",
-		old: "	in.turns.allowStallRetry()\n	in.outbox.resend()\n", new: "	in.turns.allowStallRetry()\nif !BUG {\nin.outbox.resend()\n}\n",
+		old: "	in.turns.allowStallRetry()\n	held := in.resendWanted()\n", new: "in.turns.allowStallRetry()\nheld := change{}.sent\nif !BUG {\nheld = in.resendWanted()\n}\n",
 	},
 	{
 		name: "an unconfirmed write sends nothing", file: "runtime/workflow/engine/load.go",

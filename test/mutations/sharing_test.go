@@ -16,7 +16,7 @@ var sharingBugs = []bug{
 	},
 	{
 		name: "queued activities outlive a failure", file: "runtime/workflow/activity/ended.go",
-		old: "if s.end == nil && e.Includes(", new: "if !BUG && s.end == nil && e.Includes(",
+		old: "if mayEnd && e.Includes(", new: "if !BUG && mayEnd && e.Includes(",
 	},
 	{
 		name: "a completion drops queued activities", file: "runtime/workflow/activity/ended.go",
