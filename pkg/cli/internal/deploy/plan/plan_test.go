@@ -392,3 +392,8 @@ func TestADraftLeavesThePrefixesToTheCluster(t *testing.T) {
 	_, err = plan.Draft(t.Context(), facts)
 	require.NoError(t, err)
 }
+
+func TestThePoliciesOfAProjectNameItsNamespace(t *testing.T) {
+	manifest := mustPlan(t, version{namespace: "staging"}.facts(t)).Manifest
+	require.Regexp(t, `appId: billing\n\s+defaultAction: allow\n\s+namespace: staging\n`, manifest)
+}

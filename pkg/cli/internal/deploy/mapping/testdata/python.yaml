@@ -114,7 +114,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres-owner,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
-        deploy.dapr.io/resources-checksum: 5d18adb84252
+        deploy.dapr.io/resources-checksum: 08308e1857e5
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -200,7 +200,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres-owner,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
-        deploy.dapr.io/resources-checksum: 5d18adb84252
+        deploy.dapr.io/resources-checksum: 08308e1857e5
         kubectl.kubernetes.io/default-container: app
     spec:
       enableServiceLinks: false
@@ -423,8 +423,10 @@ spec:
     policies:
     - appId: billing
       defaultAction: allow
+      namespace: shop
     - appId: orders
       defaultAction: allow
+      namespace: shop
   metrics:
     http:
       increasedCardinality: false

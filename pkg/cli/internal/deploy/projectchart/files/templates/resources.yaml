@@ -22,6 +22,11 @@
 {{- end }}
 
 {{- range .Values.resources }}
+{{- $resource := deepCopy . }}
+{{- /* A sidecar of the previous release takes a policy without a namespace for one of "default", and would deny the project's own calls. */}}
+{{- range dig "spec" "accessControl" "policies" list $resource }}
+{{- $_ := set . "namespace" (.namespace | default $.Release.Namespace) }}
+{{- end }}
 ---
-{{ toYaml . }}
+{{ toYaml $resource }}
 {{- end }}
