@@ -23,12 +23,7 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	field := child(path, name)
 	likely, nearMiss := yamlfile.Likely(name, known)
 	inConfiguration := d.root == reflect.TypeFor[Configuration]()
-	lost := loss{
-		place:  inConfiguration && restrictsAccess("spec."+name+"."),
-		rules:  inConfiguration && holds(field, p.value, isAccessField),
-		scopes: !inConfiguration && likely == "" && isScopes(name, p.value) && d.lacksScopes(),
-		limit:  inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning)),
-	}
+	lost := d.lossOf(p, field, likely)
 	inRetries := strings.HasPrefix(path, retryEntries)
 	hint := fmt.Sprintf("; did you mean %s?", likely)
 	if likely == "" {
@@ -60,6 +55,19 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 
 // loss says what ignoring an unknown field would lose: a section on access in the wrong place, rules, scopes or a limit.
 type loss struct{ place, rules, scopes, limit bool }
+
+// lossOf takes the path of an unknown field, and the known name that it resembles, or "".
+func (d *decoder) lossOf(p pair, field, likely string) loss {
+	name := p.key.Value
+	if d.root != reflect.TypeFor[Configuration]() {
+		return loss{scopes: likely == "" && isScopes(name, p.value) && d.lacksScopes()}
+	}
+	return loss{
+		place: restrictsAccess("spec." + name + "."),
+		rules: holds(field, p.value, isAccessField),
+		limit: likely == "maxRunning" || holds(field, p.value, isMaxRunning),
+	}
+}
 
 // hintWithoutTypo returns the advice for an unknown field that resembles no known one, or "".
 func (d *decoder) hintWithoutTypo(path, name string, known []string, lost loss) string {

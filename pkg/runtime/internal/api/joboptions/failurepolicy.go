@@ -30,13 +30,13 @@ func rewrite(value []byte, path ...string) ([]byte, error) {
 	if len(path) == 0 {
 		return inSeconds(value)
 	}
-	name := path[0] //nolint:gosec // the path is not empty
+	name, below := path[0], path[1:] //nolint:gosec // the path is not empty
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(value, &fields) // what is no object has no fields
 	if fields[name] == nil {
 		return nil, nil
 	}
-	changed, err := rewrite(fields[name], path[1:]...)
+	changed, err := rewrite(fields[name], below...)
 	if changed == nil {
 		return nil, err
 	}
