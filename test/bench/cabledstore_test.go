@@ -79,8 +79,8 @@ func (s *cabledStore) count(ctx context.Context, b *testing.B, pattern string) (
 	// KEYS would hold up the measured requests. SCAN can return a key twice.
 	keys := make(map[string]bool)
 	scan := s.redis.Scan(ctx, 0, pattern, 2000).Iterator()
-	for key := range scan.Vals(ctx) {
-		keys[key] = true
+	for scan.Next(ctx) {
+		keys[scan.Val()] = true
 	}
 	require.NoError(b, scan.Err())
 	return len(keys)

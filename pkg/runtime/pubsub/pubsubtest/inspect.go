@@ -191,6 +191,7 @@ func replay(t *testing.T, spec component.Spec) {
 	a, b := startWith(t, "first", spec, "", withDeadLetters(topic)), startWith(t, "second", spec, "", withDeadLetters(topic))
 	a.fail = func(_, id string) bool { return !fixed.Load() || id == "c" }
 	b.fail = func(_, id string) bool { return id == "a" }
+	startWith(t, "watcher", spec, "", to(topic+"-dead")).receive(t)() // Without a subscriber, Redis deletes a replayed letter.
 	pause := a.receive(t)
 	b.receive(t)
 	for i, id := range []string{"a", "b", "c", "d"} {

@@ -56,9 +56,9 @@ func streams(ctx context.Context, c *redisclient.Client, glob string) (map[strin
 	all := make(map[string]bool)
 	scan := func(ctx context.Context, server redis.Cmdable) error {
 		keys := server.ScanType(ctx, 0, glob, 10*page, "stream").Iterator()
-		for key := range keys.Vals(ctx) {
+		for keys.Next(ctx) {
 			mu.Lock()
-			all[key] = true
+			all[keys.Val()] = true
 			mu.Unlock()
 		}
 		if err := keys.Err(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
@@ -144,7 +143,7 @@ func oldBackup(t *testing.T, d database) {
 func TestErrorsDoNotShowThePassword(t *testing.T) {
 	for _, address := range []string{
 		"postgres://shop:hunter2@db:port/shop", "postgres://db/shop?password=hunter2&sslmode=some", "postgres://shop:12/hunter2@db/shop",
-		"postgres://shop:a@hunter2#b@db/shop", "password=a hunter2 host=db", "host=db;password=hunter2",
+		"postgres://shop:a@hunter2#b@db/shop", "postgres://shop:12?hunter2@db/shop", "password=a hunter2 host=db", "host=db;password=hunter2",
 		"jdbc:postgresql://shop:hunter2@db/shop?ssl=true", "hunter2",
 	} {
 		err := fixed(address).Validate()
@@ -154,7 +153,4 @@ func TestErrorsDoNotShowThePassword(t *testing.T) {
 	for _, address := range []string{"postgres://me%40shop:a%2Fb=@one:1,two:2/shop?search_path=dapr\n", "host=db user=me@shop password='a b@/='"} {
 		require.NoError(t, fixed(address).Validate())
 	}
-	config, err := pgxpool.ParseConfig("postgres://shop:12?hunter2@db/shop")
-	require.NoError(t, err)
-	require.Equal(t, "12?hunter2", config.ConnConfig.Password, "so no error can have it as a host or an option")
 }
