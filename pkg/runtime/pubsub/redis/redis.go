@@ -40,6 +40,8 @@ type driver struct {
 	// temporary is nil unless the consumerID ends with this sidecar.
 	temporary *temporaryGroups
 
+	// trimming has a value while a session trims. All do so at their start, which would take a connection each.
+	trimming    chan struct{}
 	trimWarning rate.Sometimes
 	// unreadWarnings has a *rate.Sometimes for each topic that has lost events without a subscriber.
 	unreadWarnings sync.Map
@@ -51,7 +53,10 @@ type driver struct {
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{log: l, unreleased: make(map[pubsub.Subscriber][]string), trimWarning: rate.Sometimes{Interval: time.Hour}}
+	return &driver{
+		log: l, unreleased: make(map[pubsub.Subscriber][]string),
+		trimming: make(chan struct{}, 1), trimWarning: rate.Sometimes{Interval: time.Hour},
+	}
 }
 
 // Init connects to the server.

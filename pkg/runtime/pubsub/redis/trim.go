@@ -74,12 +74,18 @@ func (s *session) trimLater(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	select {
+	case s.trimming <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	s.untrimmed.Store(0)
 	keep := int64(historyBytes)
 	if s.internal {
 		keep = 0
 	}
 	result, err := s.trim(ctx, s.topic, keep, false)
+	<-s.trimming
 	s.warnOfTrim(ctx, s.topic, err)
 	// Each trim reads the events that keep failing. Waiting for as many acknowledged bytes keeps that cost in proportion.
 	s.untrimmed.Add(-result.passed)
