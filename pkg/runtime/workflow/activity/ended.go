@@ -58,7 +58,8 @@ func (d *dispatcher) end(instanceID string, e Ending) {
 	end := &ending{Ending: e}
 	for _, s := range g.starts {
 		goesOn := s.end != nil && !s.end.Failed && s.end.drained == nil
-		mayEnd := s.end == nil || goesOn && e.Purged
+		isCutShort := goesOn && e.Purged
+		mayEnd := s.end == nil || isCutShort
 		if mayEnd && e.Includes(s.executionID) {
 			s.end = end
 		}

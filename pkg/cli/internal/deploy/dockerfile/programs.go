@@ -20,7 +20,10 @@ func (l language) declares(dir, name string) bool {
 func (l language) provides(dir, program string) bool {
 	isOfProject := strings.Contains(program, "/") && !path.IsAbs(program)
 	isOfImage := l.programs.MatchString(path.Base(program)) || slices.Contains(shells, path.Base(program))
-	return isOfProject || isOfImage || l.install != "" && l.declares(dir, program)
+	if isOfProject || isOfImage {
+		return true
+	}
+	return l.install != "" && l.declares(dir, program)
 }
 
 // addProgram installs a program that the laptop has globally, so that the project does not declare it.

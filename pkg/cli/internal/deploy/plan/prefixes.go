@@ -91,7 +91,8 @@ func (p *planner) formerTablePrefix(c *resource.Component) (prefix string, isNee
 func (p *planner) formerKeyPrefix(c *resource.Component) (prefix string, isNeeded bool) {
 	host := p.Values.Redis.Own()
 	old, exists := p.Last.store(c.Name())
-	hasSameHost := p.isUnrecorded() || exists && old.Place["redisHost"] == host
+	isRecordedThere := exists && old.Place["redisHost"] == host
+	hasSameHost := p.isUnrecorded() || isRecordedThere
 	isOnOwnServer := host != "" && hasSameHost
 	if !isOnOwnServer && !old.HasPlainNames {
 		return "", false

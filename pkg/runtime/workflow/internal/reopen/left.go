@@ -118,9 +118,11 @@ func leftInFlight(in Instance, response *protos.WorkflowResponse, ids []int32, e
 	beginsStep := slices.ContainsFunc(response.GetActions(), func(a *protos.WorkflowAction) bool { return a.GetCreateTimer() == nil })
 	sinceStep := afterLastStep(in.History)
 	hasSignal := slices.ContainsFunc(in.Inbox, isEventOrFiring) || slices.ContainsFunc(in.History[sinceStep:], isEventOrFiring)
-	hasRival := hasSignal || beginsStep && slices.ContainsFunc(in.Inbox, failures.Is)
+	goesOnAfterFailure := beginsStep && slices.ContainsFunc(in.Inbox, failures.Is)
+	hasRival := hasSignal || goesOnAfterFailure
 	mayHaveWinner := len(ids) <= maxTested && slices.ContainsFunc(in.Inbox, raised.IsSuccess)
-	if len(response.GetActions()) == 0 || !ends && !hasRival && !mayHaveWinner {
+	mayLeave := ends || hasRival || mayHaveWinner
+	if len(response.GetActions()) == 0 || !mayLeave {
 		return Verdict{}, nil
 	}
 	t := newTimeline(in)
@@ -128,10 +130,11 @@ func leftInFlight(in Instance, response *protos.WorkflowResponse, ids []int32, e
 	if !ends {
 		t.firstInput = sinceStep
 	}
+	hasNewRival := hasRival && t.lastRival() >= sinceStep
 	switch {
 	case len(calls) == 0:
 		return Verdict{}, nil
-	case ends || hasRival && t.lastRival() >= sinceStep:
+	case ends || hasNewRival:
 		return t.leftIfWaited(calls, ends)
 	case mayHaveWinner:
 		return t.leftForWinner(calls)
