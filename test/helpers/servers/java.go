@@ -6,11 +6,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-// Jars returns the directory with the jars that .ci/deps installs under a name.
+// Jars returns the directory with the jars that .ci/deps installs under a name. Only the second tier has Java.
 func Jars(tb testing.TB, name string) string {
 	tb.Helper()
+	tier.Second(tb, "needs Java")
 	path := inProject(tb, ".cache/java/"+name)
 	if _, err := os.Stat(path); err != nil {
 		tb.Fatalf("%v: run make deps", err)
