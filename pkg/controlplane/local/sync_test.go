@@ -20,8 +20,8 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// disk stands in for the syncs of a server.
-type disk struct {
+// syncedDisk stands in for the syncs of a server.
+type syncedDisk struct {
 	// delay is how long a sync takes. If it is 0, the sync is real.
 	delay time.Duration
 	syncs atomic.Int64
@@ -29,7 +29,7 @@ type disk struct {
 	contents sync.Map
 }
 
-func (d *disk) sync(f *os.File) error {
+func (d *syncedDisk) sync(f *os.File) error {
 	d.syncs.Add(1)
 	if d.delay == 0 {
 		return f.Sync()
@@ -40,7 +40,7 @@ func (d *disk) sync(f *os.File) error {
 	return err
 }
 
-func (d *disk) has(event string) bool {
+func (d *syncedDisk) has(event string) bool {
 	for _, text := range d.contents.Range {
 		if strings.Contains(text.(string), event) {
 			return true
@@ -50,8 +50,8 @@ func (d *disk) has(event string) bool {
 }
 
 // publishers has a function for each server, which starts it and returns a way to publish.
-var publishers = map[string]func(tb testing.TB, d *disk, noSync bool) func(event string) error{
-	"broker": func(tb testing.TB, d *disk, noSync bool) func(string) error {
+var publishers = map[string]func(tb testing.TB, d *syncedDisk, noSync bool) func(event string) error{
+	"broker": func(tb testing.TB, d *syncedDisk, noSync bool) func(string) error {
 		tb.Helper()
 		s, stop := startSmallBroker(tb, tb.TempDir(), brokerOptions{syncFile: d.sync, noSync: noSync})
 		tb.Cleanup(stop)
@@ -60,7 +60,7 @@ var publishers = map[string]func(tb testing.TB, d *disk, noSync bool) func(event
 			return err
 		}
 	},
-	"redis": func(tb testing.TB, d *disk, noSync bool) func(string) error {
+	"redis": func(tb testing.TB, d *syncedDisk, noSync bool) func(string) error {
 		tb.Helper()
 		port := servers.FreePortNumber(tb)
 		r, err := startRedis(filepath.Join(tb.TempDir(), "journal"), port, slog.New(slog.DiscardHandler), embeddedredis.Options{SyncFile: d.sync, NoSync: noSync})
@@ -79,7 +79,7 @@ var publishers = map[string]func(tb testing.TB, d *disk, noSync bool) func(event
 func TestAnEventIsOnTheDiskBeforeItsAcknowledgment(t *testing.T) {
 	for name, start := range publishers {
 		t.Run(name, func(t *testing.T) {
-			d := &disk{delay: 10 * time.Millisecond}
+			d := &syncedDisk{delay: 10 * time.Millisecond}
 			publish := start(t, d, false)
 			var all sync.WaitGroup
 			for caller := range 32 {
@@ -129,7 +129,7 @@ func BenchmarkSyncs(b *testing.B) {
 		for _, callers := range []int{1, 32} {
 			for _, noSync := range []bool{false, true} {
 				b.Run(fmt.Sprintf("%s/callers=%d/synced=%t", name, callers, !noSync), func(b *testing.B) {
-					d := new(disk)
+					d := new(syncedDisk)
 					publish := publishers[name](b, d, noSync)
 					d.syncs.Store(0)
 					var sent atomic.Int64

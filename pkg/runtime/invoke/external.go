@@ -108,7 +108,7 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 	} else if e.base, _ = url.Parse(target); e.base == nil || e.base.Host == "" {
 		return nil, fmt.Errorf("target %q is not a URL like https://host:port", target)
 	}
-	to, err := join(e.base, req)
+	to, err := joinURL(e.base, req)
 	if err != nil {
 		return nil, err
 	}
@@ -136,8 +136,8 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 	})
 }
 
-// join returns the URL of a method below the base URL. The method keeps its escapes and its slashes.
-func join(base *url.URL, req *app.Request) (*url.URL, error) {
+// joinURL returns the URL of a method below the base URL. The method keeps its escapes and its slashes.
+func joinURL(base *url.URL, req *app.Request) (*url.URL, error) {
 	escaped := req.RawPath
 	if escaped == "" {
 		if _, err := normalize(req.Path); err != nil {

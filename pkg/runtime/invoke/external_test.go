@@ -60,7 +60,7 @@ func FuzzJoin(f *testing.F) {
 	base := &url.URL{Scheme: "http", Host: "server", Path: "/base"}
 	f.Fuzz(func(t *testing.T, method string) {
 		for _, req := range []*app.Request{{Path: method}, {RawPath: method}} {
-			to, err := join(base, req)
+			to, err := joinURL(base, req)
 			if err != nil {
 				continue
 			}

@@ -16,7 +16,7 @@ const probeChannel = "dapr_probe"
 
 // sendProbe reports whether a notification in probeChannel is on its way to conn. It sends none to a direct connection.
 // Errors only mean that there is no probe: the listener notices a broken connection itself.
-func (d *driver) sendProbe(ctx context.Context, conn *pgx.Conn) bool {
+func (d *store) sendProbe(ctx context.Context, conn *pgx.Conn) bool {
 	var process int64
 	if err := conn.QueryRow(ctx, "SELECT pg_backend_pid()", pgx.QueryExecModeExec).Scan(&process); err != nil {
 		return false
@@ -35,13 +35,13 @@ func (d *driver) sendProbe(ctx context.Context, conn *pgx.Conn) bool {
 	return err == nil
 }
 
-func (d *driver) noteProbe(ctx context.Context, arrived bool) {
+func (d *store) noteProbe(ctx context.Context, arrived bool) {
 	d.dropsNotifications.Store(!arrived)
 	d.risks.Refresh(ctx)
 }
 
 // checkPooler is a serverrisk.Check.
-func (d *driver) checkPooler(context.Context) ([]serverrisk.Risk, error) {
+func (d *store) checkPooler(context.Context) ([]serverrisk.Risk, error) {
 	if !d.dropsNotifications.Load() {
 		return nil, nil
 	}

@@ -34,7 +34,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
-type driver struct {
+type store struct {
 	keyrule.Rule
 
 	log     logger.Logger
@@ -61,11 +61,11 @@ type settings struct {
 
 // New returns the driver.
 func New(l logger.Logger) configuration.Driver {
-	return &driver{Rule: keyrule.Rule{UTF8: true, Forbidden: "\x00"}, log: l, listeners: make(map[string]*listener)}
+	return &store{Rule: keyrule.Rule{UTF8: true, Forbidden: "\x00"}, log: l, listeners: make(map[string]*listener)}
 }
 
 // Init connects to the server.
-func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
+func (d *store) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	var s settings
 	if err := kit.DecodeMetadata(maps.Clone(m.Properties), &s); err != nil {
 		return err
@@ -85,16 +85,16 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 }
 
 // GetComponentMetadata returns the names of the settings.
-func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
+func (*store) GetComponentMetadata() (names metadata.MetadataMap) {
 	_ = metadata.GetMetadataInfoFromStructType(reflect.TypeFor[settings](), &names, metadata.ConfigurationStoreType) // it is a struct
 	return names
 }
 
 // MaxInFlight tells the sidecar how many calls to admit.
-func (d *driver) MaxInFlight() int { return d.pool.Size() }
+func (d *store) MaxInFlight() int { return d.pool.Size() }
 
 // Close implements io.Closer.
-func (d *driver) Close() error {
+func (d *store) Close() error {
 	d.risks.Stop()
 	if d.pool != nil {
 		d.pool.Close()
@@ -103,7 +103,7 @@ func (d *driver) Close() error {
 }
 
 // Get implements configuration.Driver.
-func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.GetResponse, error) {
+func (d *store) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.GetResponse, error) {
 	var condition string
 	var args []any
 	if len(req.Keys) > 0 {
@@ -117,7 +117,7 @@ func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.Get
 }
 
 // read returns the items in the rows that a condition selects. Of several rows with one key, it takes the highest version.
-func (d *driver) read(ctx context.Context, condition string, args ...any) (configuration.Items, error) {
+func (d *store) read(ctx context.Context, condition string, args ...any) (configuration.Items, error) {
 	ctx, cancel := d.pool.Limit(ctx)
 	defer cancel()
 	// A column of any type has a text.

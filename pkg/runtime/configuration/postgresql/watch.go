@@ -42,7 +42,7 @@ type watcher struct {
 func (w *watcher) wants(key string) bool { return len(w.keys) == 0 || slices.Contains(w.keys, key) }
 
 // Watch implements configuration.Driver.
-func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watching func(), changed func(configuration.Items)) error {
+func (d *store) Watch(ctx context.Context, req *contrib.SubscribeRequest, watching func(), changed func(configuration.Items)) error {
 	channel := d.channel
 	for name, value := range req.Metadata {
 		if channel == "" && strings.EqualFold(name, "pgNotifyChannel") {
@@ -81,7 +81,7 @@ func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watch
 }
 
 // join returns the listener of a channel, and starts one if none runs. The caller must leave it.
-func (d *driver) join(ctx context.Context, channel string) *listener {
+func (d *store) join(ctx context.Context, channel string) *listener {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if l := d.listeners[channel]; l != nil {
@@ -102,7 +102,7 @@ func (d *driver) join(ctx context.Context, channel string) *listener {
 }
 
 // leave ends the listener if nobody else uses it.
-func (d *driver) leave(channel string, l *listener) {
+func (d *store) leave(channel string, l *listener) {
 	d.mu.Lock()
 	l.users--
 	last := l.users == 0
@@ -117,14 +117,14 @@ func (d *driver) leave(channel string, l *listener) {
 }
 
 // forget makes the next subscription start a new listener. The caller holds the mutex.
-func (d *driver) forget(channel string, l *listener) {
+func (d *store) forget(channel string, l *listener) {
 	if d.listeners[channel] == l {
 		delete(d.listeners, channel)
 	}
 }
 
 // listen reports changes until it could miss one.
-func (d *driver) listen(ctx context.Context, channel string, l *listener) error {
+func (d *store) listen(ctx context.Context, channel string, l *listener) error {
 	conn, err := d.pool.Connect(ctx)
 	if err != nil {
 		return err
@@ -200,7 +200,7 @@ func (l *listener) report(watchers []*watcher, key string, item *contrib.Item) {
 
 // wait returns the next notification, or nil if the connection is idle and passes check. TCP's probes would not reach
 // a server behind a proxy, and a subscription has no request that could fail.
-func (d *driver) wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification, error) {
+func (d *store) wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification, error) {
 	limited, cancel := context.WithTimeout(ctx, deadpeer.PingAfter)
 	defer cancel()
 	notification, err := conn.WaitForNotification(limited)
@@ -213,7 +213,7 @@ func (d *driver) wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification
 }
 
 // check returns an error if a connection that responds will get no more notifications.
-func (d *driver) check(ctx context.Context, conn *pgx.Conn) error {
+func (d *store) check(ctx context.Context, conn *pgx.Conn) error {
 	listens, writable, err := sessionOf(ctx, conn)
 	switch {
 	case err != nil:

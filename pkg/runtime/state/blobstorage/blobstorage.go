@@ -23,13 +23,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
-type driver interface {
+type libraryStore interface {
 	state.BaseStore
 	GetComponentMetadata() metadata.MetadataMap
 }
 
 type store struct {
-	driver
+	libraryStore
 	state.BulkStore
 	batch.OneByOne
 
@@ -46,7 +46,7 @@ func NewV1(log logger.Logger) state.Store { return wrap(v1.NewAzureBlobStorageSt
 func NewV2(log logger.Logger) state.Store { return wrap(v2.NewAzureBlobStorageStore(log), false) }
 
 func wrap(d state.Store, dropsPrefix bool) *store {
-	s := &store{driver: d.(driver), dropsPrefix: dropsPrefix}
+	s := &store{libraryStore: d.(libraryStore), dropsPrefix: dropsPrefix}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }
@@ -56,7 +56,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := kitmetadata.DecodeMetadata(md.Properties, &s.settings); err != nil {
 		return err
 	}
-	return s.driver.Init(ctx, md)
+	return s.libraryStore.Init(ctx, md)
 }
 
 // DropsPrefix tells the building block whether all apps share their values, whatever the keyPrefix.
@@ -82,7 +82,7 @@ func (s *store) CheckKey(name string) error {
 
 // Get implements state.Store.
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	return s.driver.Get(watchhttp.Context(ctx), r)
+	return s.libraryStore.Get(watchhttp.Context(ctx), r)
 }
 
 // Set implements state.Store.
@@ -91,7 +91,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	own.Metadata = maps.Clone(r.Metadata) // the driver deletes entries, while other writes of the request read them
 	var response *http.Response
 	ctx, attempts := azureretry.Watch(ctx, s.settings.RetryCount)
-	err := s.driver.Set(policy.WithCaptureResponse(ctx, &response), &own)
+	err := s.libraryStore.Set(policy.WithCaptureResponse(ctx, &response), &own)
 	return attempts.Result(conflict(err, response, r.HasETag()))
 }
 
@@ -99,7 +99,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	var response *http.Response
 	ctx, attempts := azureretry.Watch(ctx, s.settings.RetryCount)
-	err := s.driver.Delete(policy.WithCaptureResponse(ctx, &response), r)
+	err := s.libraryStore.Delete(policy.WithCaptureResponse(ctx, &response), r)
 	return attempts.Result(conflict(err, response, r.HasETag()))
 }
 

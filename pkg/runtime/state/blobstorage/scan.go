@@ -26,7 +26,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	if r.Token != "" {
 		options.Marker = &r.Token
 	}
-	client := *clientField.Of(s.driver)
+	client := *clientField.Of(s.libraryStore)
 	response, err := client.NewListBlobsFlatPager(options).NextPage(watchhttp.Context(ctx))
 	if err != nil {
 		return keyscan.Page{}, err

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/cassandra"
+	library "github.com/dapr/components-contrib/state/cassandra"
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/dapr/kit/logger"
 	"github.com/gocql/gocql"
@@ -100,7 +100,7 @@ func (*store) Features() []state.Feature { return []state.Feature{state.FeatureT
 
 // GetComponentMetadata returns the names of the settings.
 func (*store) GetComponentMetadata() metadata.MetadataMap {
-	return new(driver.Cassandra).GetComponentMetadata()
+	return new(library.Cassandra).GetComponentMetadata()
 }
 
 // Get implements state.Store.

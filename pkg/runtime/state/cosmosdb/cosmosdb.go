@@ -22,7 +22,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
 	"github.com/dapr/components-contrib/common/authentication/azure"
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/azure/cosmosdb"
+	library "github.com/dapr/components-contrib/state/azure/cosmosdb"
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
@@ -33,10 +33,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
-var clientField = unexported.Declare[*azcosmos.ContainerClient]("client", unexported.Type[driver.StateStore]())
+var clientField = unexported.Declare[*azcosmos.ContainerClient]("client", unexported.Type[library.StateStore]())
 
 type store struct {
-	*driver.StateStore
+	*library.StateStore
 
 	container   *azcosmos.ContainerClient
 	contentType string // of values that are not declared as JSON
@@ -49,7 +49,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := &store{StateStore: driver.NewCosmosDBStateStore(log).(*driver.StateStore)}
+	s := &store{StateStore: library.NewCosmosDBStateStore(log).(*library.StateStore)}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/dapr/components-contrib/common/aws"
 	"github.com/dapr/components-contrib/common/aws/auth"
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/aws/dynamodb"
+	library "github.com/dapr/components-contrib/state/aws/dynamodb"
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
@@ -38,7 +38,7 @@ import (
 const maxItem = 400 << 10
 
 type store struct {
-	*driver.StateStore
+	*library.StateStore
 	keyrule.Rule
 
 	log     logger.Logger
@@ -50,7 +50,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &store{StateStore: driver.NewDynamoDBStateStore(log).(*driver.StateStore), Rule: keyrule.Rule{MaxBytes: 2048, UTF8: true}, log: log}
+	return &store{StateStore: library.NewDynamoDBStateStore(log).(*library.StateStore), Rule: keyrule.Rule{MaxBytes: 2048, UTF8: true}, log: log}
 }
 
 // Init implements state.Store.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/gcp/firestore"
+	library "github.com/dapr/components-contrib/state/gcp/firestore"
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
@@ -23,7 +23,7 @@ const maxIndexed = 1500
 const maxValue = 1_048_487
 
 type store struct {
-	*driver.Firestore
+	*library.Firestore
 	batch.OneByOne
 
 	settings struct{ NoIndex bool }
@@ -31,7 +31,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := &store{Firestore: driver.NewFirestoreStateStore(log).(*driver.Firestore)}
+	s := &store{Firestore: library.NewFirestoreStateStore(log).(*library.Firestore)}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }

@@ -5,15 +5,15 @@ import (
 	"strings"
 
 	"cloud.google.com/go/datastore"
-	driver "github.com/dapr/components-contrib/state/gcp/firestore"
+	library "github.com/dapr/components-contrib/state/gcp/firestore"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
 
 var (
-	kindField   = unexported.Declare[string]("entityKind", unexported.Type[driver.Firestore]())
-	clientField = unexported.Declare[*datastore.Client]("client", unexported.Type[driver.Firestore]())
+	kindField   = unexported.Declare[string]("entityKind", unexported.Type[library.Firestore]())
+	clientField = unexported.Declare[*datastore.Client]("client", unexported.Type[library.Firestore]())
 )
 
 // ScanKeys implements keyscan.Scanner. A token is the last key of its page.

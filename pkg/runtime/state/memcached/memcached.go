@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/memcached"
+	library "github.com/dapr/components-contrib/state/memcached"
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
@@ -18,7 +18,7 @@ import (
 
 type store struct {
 	// Memcached only names the features and the settings. It is not connected.
-	*driver.Memcached
+	*library.Memcached
 	keyrule.Rule
 	batch.OneByOne
 
@@ -29,7 +29,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := &store{Memcached: driver.NewMemCacheStateStore(log).(*driver.Memcached), Rule: keyrule.Rule{MaxBytes: 250, NoControl: true, Forbidden: " "}, log: log}
+	s := &store{Memcached: library.NewMemCacheStateStore(log).(*library.Memcached), Rule: keyrule.Rule{MaxBytes: 250, NoControl: true, Forbidden: " "}, log: log}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }
@@ -37,7 +37,7 @@ func New(log logger.Logger) state.Store {
 // Init implements state.Store.
 func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 	s.connected, err = reopen.New(func() (*servers, error) {
-		d := driver.NewMemCacheStateStore(s.log)
+		d := library.NewMemCacheStateStore(s.log)
 		if err := d.Init(context.WithoutCancel(ctx), md); err != nil {
 			_ = d.Close()
 			return nil, err

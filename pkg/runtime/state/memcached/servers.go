@@ -9,14 +9,14 @@ import (
 
 	"github.com/bradfitz/gomemcache/memcache"
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/memcached"
+	library "github.com/dapr/components-contrib/state/memcached"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
 
-var selectorField = unexported.Declare[memcache.ServerSelector]("client.selector", unexported.MadeBy(driver.NewMemCacheStateStore))
+var selectorField = unexported.Declare[memcache.ServerSelector]("client.selector", unexported.MadeBy(library.NewMemCacheStateStore))
 
 // servers is the connected driver, with connections for the commands that its client lacks.
 type servers struct {

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/mysql"
+	library "github.com/dapr/components-contrib/state/mysql"
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 	client "github.com/go-sql-driver/mysql"
@@ -35,7 +35,7 @@ import (
 // Store is a MySQL state store.
 type Store struct {
 	// MySQL only names the features and the settings. It is not connected.
-	*driver.MySQL
+	*library.MySQL
 
 	log       logger.Logger
 	db        *sql.DB
@@ -59,7 +59,7 @@ type settings struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := &Store{MySQL: driver.NewMySQLStateStore(log).(*driver.MySQL), log: log}
+	s := &Store{MySQL: library.NewMySQLStateStore(log).(*library.MySQL), log: log}
 	s.gate = mysqlpool.NewGate(log, s.reclaimIdle)
 	return s
 }

@@ -24,7 +24,7 @@ import (
 
 	library "github.com/dapr/components-contrib/common/component/redis"
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/redis"
+	redisstate "github.com/dapr/components-contrib/state/redis"
 	"github.com/dapr/kit/logger"
 	"github.com/redis/go-redis/v9"
 
@@ -37,7 +37,7 @@ import (
 
 // Store is a Redis state store.
 type Store struct {
-	*driver.StateStore // only for the names of the settings: it never connects
+	*redisstate.StateStore // only for the names of the settings: it never connects
 
 	log         logger.Logger
 	indexSetup  instanceindex.Setup
@@ -53,7 +53,7 @@ type Store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &Store{StateStore: driver.NewRedisStateStore(log).(*driver.StateStore), log: log}
+	return &Store{StateStore: redisstate.NewRedisStateStore(log).(*redisstate.StateStore), log: log}
 }
 
 // Init connects to the server. Close the store even if Init fails.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	commonsql "github.com/dapr/components-contrib/common/component/sql"
-	driver "github.com/dapr/components-contrib/state/sqlite"
+	library "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
@@ -14,7 +14,7 @@ import (
 
 var (
 	accessType = unexported.MadeBy(func(log logger.Logger) any {
-		return driver.NewSQLiteStateStore(log).(*driver.SQLiteStore).GetDBAccess()
+		return library.NewSQLiteStateStore(log).(*library.SQLiteStore).GetDBAccess()
 	})
 	collectorField     = unexported.Declare[commonsql.GarbageCollector]("gc", accessType)
 	metadataTableField = unexported.Declare[string]("metadata.MetadataTableName", accessType)

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/sqlite"
+	library "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -44,8 +44,8 @@ func open[S store](t *testing.T, s S, file string) S {
 func newStore() *Store { return New(telemetry.ForDriver(telemetry.Discard())).(*Store) }
 
 // newDriver returns what Dapr and released sidecars use.
-func newDriver() *driver.SQLiteStore {
-	return driver.NewSQLiteStateStore(telemetry.ForDriver(telemetry.Discard())).(*driver.SQLiteStore)
+func newDriver() *library.SQLiteStore {
+	return library.NewSQLiteStateStore(telemetry.ForDriver(telemetry.Discard())).(*library.SQLiteStore)
 }
 
 // SQLite fails a write of these values. As on a full disk, it undoes either the statement or the whole transaction.

@@ -25,7 +25,7 @@ import (
 	"strings"
 
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/sqlite"
+	library "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/dapr/kit/logger"
 	"github.com/google/uuid"
 	"modernc.org/sqlite"
@@ -43,7 +43,7 @@ const minReaders, maxReaders = 2, 8
 
 // Store is a SQLite state store.
 type Store struct {
-	*driver.SQLiteStore
+	*library.SQLiteStore
 	writer  chan struct{} // full during a transaction
 	waiting chan *write   // has no buffer: the holder of writer receives the writes that join its transaction
 	readers chan struct{} // has an element for each running read
@@ -62,7 +62,7 @@ type Store struct {
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
 	return &Store{
-		SQLiteStore: driver.NewSQLiteStateStore(log).(*driver.SQLiteStore),
+		SQLiteStore: library.NewSQLiteStateStore(log).(*library.SQLiteStore),
 		log:         log,
 		writer:      make(chan struct{}, 1),
 		waiting:     make(chan *write),
@@ -80,9 +80,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		return err
 	}
 	md.Properties = withDefaultPragmas(settings)
-	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
+	opened, err := sqliteopen.Init(ctx, func() state.Store { return library.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
-		s.SQLiteStore = opened.(*driver.SQLiteStore)
+		s.SQLiteStore = opened.(*library.SQLiteStore)
 		s.db = s.GetDBAccess().GetConnection()
 		s.db.SetMaxIdleConns(cap(s.readers) + 2) // with those of the writer and of a scan
 		err = s.prepare(context.WithoutCancel(ctx))

@@ -18,10 +18,10 @@ func (s *store) startCleanup(ctx context.Context) error {
 	if interval == nil { // the driver has no collector either
 		return nil
 	}
-	if err := (*collectorField.Of(s.driver)).Close(); err != nil {
+	if err := (*collectorField.Of(s.libraryStore)).Close(); err != nil {
 		return err
 	}
-	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(tableOf(s.driver, metadataTableField)), *interval)
+	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(tableOf(s.libraryStore, metadataTableField)), *interval)
 	return nil
 }
 

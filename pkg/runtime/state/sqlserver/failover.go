@@ -26,4 +26,4 @@ func (s *store) leaveReplica(err error) error {
 }
 
 // poolOf returns the connections of a driver after its Init.
-func poolOf(d driver) *sql.DB { return *poolField.Of(d) }
+func poolOf(d libraryStore) *sql.DB { return *poolField.Of(d) }

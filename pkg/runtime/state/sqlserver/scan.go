@@ -58,6 +58,6 @@ func (s *store) selectKeys(r keyscan.Request) (query string, args []any) {
 }
 
 // tableOf returns the quoted name of the table in a setting. Init has checked that it has only letters, digits and underscores.
-func tableOf(d driver, setting unexported.Field[string]) string {
+func tableOf(d libraryStore, setting unexported.Field[string]) string {
 	return "[" + *schemaField.Of(d) + "].[" + *setting.Of(d) + "]"
 }

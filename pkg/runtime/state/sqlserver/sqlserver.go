@@ -38,8 +38,8 @@ import (
 // maxInFlight bounds the driver's pool, which opens a connection for each call. It is the default pool size of ADO.NET.
 const maxInFlight = 100
 
-// driver is what both versions have.
-type driver interface {
+// libraryStore is what both versions have.
+type libraryStore interface {
 	state.Store
 	state.TransactionalStore
 	GetComponentMetadata() metadata.MetadataMap
@@ -49,7 +49,7 @@ type driver interface {
 var versions = []unexported.Owner{unexported.MadeBy(v1.New), unexported.MadeBy(v2.New)}
 
 type store struct {
-	driver
+	libraryStore
 
 	log         logger.Logger
 	writes      *sql.DB // the pool of the driver
@@ -67,11 +67,13 @@ type store struct {
 
 // NewV1 returns a store for components of version v1. Call Init before other methods.
 func NewV1(log logger.Logger) state.Store {
-	return &store{driver: v1.New(log).(driver), log: log, onlyText: true}
+	return &store{libraryStore: v1.New(log).(libraryStore), log: log, onlyText: true}
 }
 
 // NewV2 returns a store for components of version v2. Call Init before other methods.
-func NewV2(log logger.Logger) state.Store { return &store{driver: v2.New(log).(driver), log: log} }
+func NewV2(log logger.Logger) state.Store {
+	return &store{libraryStore: v2.New(log).(libraryStore), log: log}
+}
 
 // Init implements state.Store.
 func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
@@ -79,11 +81,11 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 	if err := kitmetadata.DecodeMetadata(md.Properties, &s.settings); err != nil {
 		return err
 	}
-	if err := s.driver.Init(ctx, md); err != nil {
+	if err := s.libraryStore.Init(ctx, md); err != nil {
 		return err
 	}
-	s.writes = poolOf(s.driver)
-	s.table = tableOf(s.driver, tableField)
+	s.writes = poolOf(s.libraryStore)
+	s.table = tableOf(s.libraryStore, tableField)
 	s.ignoresCase = sync.OnceValue(s.readIgnoresCase)
 	if s.locks, err = connect(md.Properties); err != nil {
 		return err
@@ -97,7 +99,7 @@ func (*store) MaxInFlight() int { return maxInFlight }
 // Close closes the connections.
 func (s *store) Close() error {
 	s.cleaner.Stop()
-	err := s.driver.Close()
+	err := s.libraryStore.Close()
 	if s.locks != nil {
 		err = errors.Join(err, s.locks.Close())
 	}
@@ -139,7 +141,7 @@ func (s *store) BatchLimits() batch.Limits {
 
 // Get implements state.Store.
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	response, err := s.driver.Get(ctx, r)
+	response, err := s.libraryStore.Get(ctx, r)
 	if s.onlyText {
 		response, err = textvalue.Decode(response, err)
 	}
@@ -154,7 +156,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 	if !s.readsInBulk() {
 		return state.DoBulkGet(ctx, r, o, s.Get)
 	}
-	responses, err := s.driver.BulkGet(ctx, r, o)
+	responses, err := s.libraryStore.BulkGet(ctx, r, o)
 	if err != nil || len(r) == 0 {
 		return responses, err
 	}
@@ -173,12 +175,12 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 
 // Set implements state.Store.
 func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
-	return s.leaveReplica(s.withLocks(ctx, func() error { return s.driver.Set(ctx, s.prepare(*r)) }, *r))
+	return s.leaveReplica(s.withLocks(ctx, func() error { return s.libraryStore.Set(ctx, s.prepare(*r)) }, *r))
 }
 
 // Delete implements state.Store.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return s.leaveReplica(s.driver.Delete(ctx, r))
+	return s.leaveReplica(s.libraryStore.Delete(ctx, r))
 }
 
 // BulkDelete implements state.BulkStore.
@@ -200,7 +202,7 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 		}
 	}
 	return s.leaveReplica(s.withLocks(ctx, func() error {
-		return s.driver.Multi(ctx, &state.TransactionalStateRequest{Operations: operations, Metadata: r.Metadata})
+		return s.libraryStore.Multi(ctx, &state.TransactionalStateRequest{Operations: operations, Metadata: r.Metadata})
 	}, operations...))
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/data/aztables"
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/azure/tablestorage"
+	library "github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
@@ -31,8 +31,8 @@ import (
 )
 
 var (
-	clientField     = unexported.Declare[*aztables.Client]("client", unexported.Type[driver.StateStore]())
-	cosmosModeField = unexported.Declare[bool]("cosmosDBMode", unexported.Type[driver.StateStore]())
+	clientField     = unexported.Declare[*aztables.Client]("client", unexported.Type[library.StateStore]())
+	cosmosModeField = unexported.Declare[bool]("cosmosDBMode", unexported.Type[library.StateStore]())
 )
 
 // The limits of Table Storage for a text in UTF-16, and of Cosmos DB for an entity, in bytes.
@@ -42,13 +42,13 @@ const (
 )
 
 type store struct {
-	*driver.StateStore
+	*library.StateStore
 	batch.OneByOne
 }
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := store{StateStore: driver.NewAzureTablesStateStore(log).(*driver.StateStore)}
+	s := store{StateStore: library.NewAzureTablesStateStore(log).(*library.StateStore)}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }

@@ -7,7 +7,7 @@ import (
 	"net/url"
 
 	"github.com/dapr/components-contrib/state"
-	driver "github.com/dapr/components-contrib/state/cloudflare/workerskv"
+	library "github.com/dapr/components-contrib/state/cloudflare/workerskv"
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/dapr/kit/logger"
 
@@ -17,13 +17,13 @@ import (
 )
 
 type store struct {
-	*driver.CFWorkersKV
+	*library.CFWorkersKV
 	batch.OneByOne
 }
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := store{CFWorkersKV: driver.NewCFWorkersKV(log).(*driver.CFWorkersKV)}
+	s := store{CFWorkersKV: library.NewCFWorkersKV(log).(*library.CFWorkersKV)}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }

@@ -95,8 +95,8 @@ func (o *outcome) err() error {
 	return o.failure
 }
 
-// socket is a member of a multicast group on all interfaces.
-type socket struct {
+// querySocket is a member of a multicast group on all interfaces.
+type querySocket struct {
 	conn       *net.UDPConn
 	group      *net.UDPAddr
 	interfaces []net.Interface
@@ -106,7 +106,7 @@ type socket struct {
 	}
 }
 
-func join(network string, group *net.UDPAddr) (*socket, error) {
+func join(network string, group *net.UDPAddr) (*querySocket, error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func join(network string, group *net.UDPAddr) (*socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &socket{conn: conn, group: group, options: ipv4.NewPacketConn(conn)}
+	s := &querySocket{conn: conn, group: group, options: ipv4.NewPacketConn(conn)}
 	if group.IP.To4() == nil {
 		s.options = ipv6.NewPacketConn(conn)
 	}
@@ -131,7 +131,7 @@ func join(network string, group *net.UDPAddr) (*socket, error) {
 
 // send sends the query on each interface. The loopback interface does not count for the outcome, because it reaches no
 // other machine, and works even where macOS denies access to the local network.
-func (s *socket) send(query []byte, sent *outcome) {
+func (s *querySocket) send(query []byte, sent *outcome) {
 	for _, i := range s.interfaces {
 		err := s.options.SetMulticastInterface(&i)
 		if err == nil {
@@ -144,7 +144,7 @@ func (s *socket) send(query []byte, sent *outcome) {
 }
 
 // receive calls found once for each sidecar of the app, until the socket is closed.
-func (s *socket) receive(appID string, found func(responder)) {
+func (s *querySocket) receive(appID string, found func(responder)) {
 	seen := make(map[responder]bool)
 	packet := make([]byte, maxPacket)
 	for len(seen) < maxResponders {

@@ -26,7 +26,7 @@ func TestAQueryThatReachesNoOtherMachineIsAnError(t *testing.T) {
 	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	require.NoError(t, err)
 	send := func(interfaces ...net.Interface) error {
-		s := &socket{conn: conn, group: conn.LocalAddr().(*net.UDPAddr), options: refusing{}, interfaces: interfaces}
+		s := &querySocket{conn: conn, group: conn.LocalAddr().(*net.UDPAddr), options: refusing{}, interfaces: interfaces}
 		var sent outcome
 		s.send([]byte("query"), &sent)
 		return sent.err()
