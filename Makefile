@@ -23,7 +23,7 @@ RUN      := $(SETTINGS) go run $(LESS_GC)
 # "make lint" runs vet. By default, "go test" repeats it for all packages and dependencies.
 TEST     := go test $(LESS_GC) -vet=off -count=1
 
-VERSION_PACKAGE := $(MODULE)/pkg/version
+VERSION_PACKAGE := $(MODULE)/pkg/system/version
 VERSION_FLAGS   := -X $(VERSION_PACKAGE).version=$(VERSION) -X $(VERSION_PACKAGE).commit=$(COMMIT) -X $(VERSION_PACKAGE).gitVersion=$(GIT_VERSION)
 BUILD_FLAGS     := -buildvcs=false -ldflags '-s -w $(VERSION_FLAGS)'
 GOBUILD         := $(SETTINGS) go build $(LESS_GC) $(BUILD_FLAGS)
@@ -96,7 +96,7 @@ check: ## test and lint what depends on the changes since BASE (main); SLOW=1 ad
 
 # The main packages of each program, after the main job. A package belongs here only if it needs no server and no fake
 # of Kubernetes' clientset, which takes a minute to compile. The slowest packages start first.
-QUICK := ./test/portable ./pkg/cli/standalone/runner \
+QUICK := ./test/portable ./pkg/cli/machine/runner \
 	$(addprefix ./pkg/controlplane/,placement scheduler sentry injector operator local) \
 	$(addprefix ./pkg/runtime/,invoke workflow/engine state state/sqlite pubsub actor actor/host binding secret resiliency httpapi grpcapi sidecar) \
 	$(addprefix ./pkg/cli/,cmd/run runfile lint standalone/install standalone/process) ./pkg/resource ./pkg/security
@@ -214,7 +214,7 @@ lint-samples:
 	! gofmt -l $(SETUPS) | grep .
 
 # test/starter runs the compilers of Go, Java and C# with warnings as errors, because they need a whole project.
-STARTER := pkg/cli/internal/starter/_templates
+STARTER := pkg/cli/starter/_templates
 lint-starter:
 	@.ci/deps lint
 	$(RUFF) check --no-cache --config test/sdks/python/ruff.toml --config 'src = ["$(STARTER)/python"]' --extend-select ANN $(STARTER)/python

@@ -24,7 +24,7 @@ updates:
 
   - package-ecosystem: npm
     directories:
-      - /pkg/cli/internal/starter/_templates/javascript
+      - /pkg/cli/starter/_templates/javascript
       - /samples/carts
       - /docs/site
       - /samples/checkout
@@ -69,7 +69,7 @@ updates:
 
   - package-ecosystem: pip
     # The tests install from test/sdks/python/requirements-starter.txt, which needs the same versions.
-    directory: /pkg/cli/internal/starter/_templates/python
+    directory: /pkg/cli/starter/_templates/python
     schedule:
       interval: monthly
     cooldown:
@@ -84,7 +84,7 @@ updates:
         patterns: ["*"]
 
   - package-ecosystem: maven
-    directory: /pkg/cli/internal/starter/_templates/java
+    directory: /pkg/cli/starter/_templates/java
     schedule:
       interval: monthly
     cooldown:
@@ -99,7 +99,7 @@ updates:
         patterns: ["*"]
 
   - package-ecosystem: nuget
-    directory: /pkg/cli/internal/starter/_templates/csharp
+    directory: /pkg/cli/starter/_templates/csharp
     schedule:
       interval: monthly
     cooldown:
@@ -116,12 +116,12 @@ updates:
   - package-ecosystem: docker
     # A new tag needs a stand-in in test/helpers/baseimages/build.sh.
     directories:
-      - /pkg/cli/internal/deploy/projectchart/files
-      - /pkg/cli/internal/starter/_templates/csharp
-      - /pkg/cli/internal/starter/_templates/go
-      - /pkg/cli/internal/starter/_templates/java
-      - /pkg/cli/internal/starter/_templates/javascript
-      - /pkg/cli/internal/starter/_templates/python
+      - /pkg/cli/deploy/projectchart/files
+      - /pkg/cli/starter/_templates/csharp
+      - /pkg/cli/starter/_templates/go
+      - /pkg/cli/starter/_templates/java
+      - /pkg/cli/starter/_templates/javascript
+      - /pkg/cli/starter/_templates/python
     schedule:
       interval: monthly
     cooldown:

@@ -17,7 +17,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/hyperdapr/dapr/embed/internal/operands"
+	"github.com/hyperdapr/dapr/embed/operands"
 )
 
 //go:embed selfhosted

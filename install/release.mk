@@ -14,7 +14,7 @@ IMAGE_TARGETS := $(sort $(foreach target,$(TARGETS),linux_$(lastword $(subst _, 
 REGISTRY      := ghcr.io/$(OWNER)
 # This file has two lines: the image as NAME:TAG@DIGEST, and its processors.
 IMAGE       := bin/image.txt
-IMAGE_FLAGS := -X $(MODULE)/pkg/cli/internal/images/imagetag.image=$$(sed -n 1p $(IMAGE)) -X $(MODULE)/pkg/cli/internal/images/imagetag.architectures=$$(sed -n 2p $(IMAGE))
+IMAGE_FLAGS := -X $(MODULE)/pkg/cli/image/imagetag.image=$$(sed -n 1p $(IMAGE)) -X $(MODULE)/pkg/cli/image/imagetag.architectures=$$(sed -n 2p $(IMAGE))
 # Parts of a release that goreleaser does not make. Some packages do not exist for a system.
 SKIP := $(if $(SIGNING_KEY),,sign) $(if $(filter linux_%,$(TARGETS)),,nfpm) \
 	$(if $(filter-out windows_%,$(TARGETS)),,homebrew) $(if $(filter windows_%,$(TARGETS)),,winget scoop)
@@ -83,7 +83,7 @@ goreleaser:
 # The image has the programs for Linux on each processor of the release.
 release-image: $(IMAGE_TARGETS:%=programs-%)
 	mkdir -p bin/release
-	$(RUN) $(BUILD_FLAGS) ./embed/internal/packimage bin bin/release/dapr_image.tar >$(IMAGE)
+	$(RUN) $(BUILD_FLAGS) ./embed/packimage bin bin/release/dapr_image.tar >$(IMAGE)
 
 # Everything but the CLI, which contains the programs and the digest of the image. "make -j" builds several platforms at once.
 release-parts: $(TARGETS:%=payload-%) release-image

@@ -15,8 +15,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/nearest"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/system/version"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 const usage = `Usage: controlplane ROLE [flags]

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 )
 
 // orphanGrace is how long the local service may take to close its files, before the end of the container kills it.

@@ -8,8 +8,8 @@ import (
 	"os"
 	_ "time/tzdata" // the image and Windows have no time zones
 
-	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all"
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	_ "github.com/hyperdapr/dapr/pkg/drivers/all"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 )
 
 func main() {

@@ -1,4 +1,4 @@
 package main
 
 // Windows cannot replace a running program by another one, so this one has every driver.
-import _ "github.com/hyperdapr/dapr/pkg/runtime/components/all"
+import _ "github.com/hyperdapr/dapr/pkg/drivers/all"

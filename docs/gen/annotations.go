@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
 const annotationsPage = "docs/reference/annotations.md"
 
-const annotationsIntro = `<!-- Written by "make docs" from pkg/inject: change the table there. -->
+const annotationsIntro = `<!-- Written by "make docs" from pkg/resource/inject: change the table there. -->
 
 # Annotations of a pod
 

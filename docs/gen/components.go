@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
 
 const componentsPage = "docs/reference/components.md"

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 )
 
 const daprdPage = "docs/reference/daprd.md"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 )
 
 // everything sets all sections without effect and some with effect.

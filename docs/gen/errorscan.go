@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	apiErrorPackage = "pkg/apierror"
+	apiErrorPackage = "pkg/protocol/apierror"
 	// joinProtocol has the codes between the command line and a sidecar, which no app sees.
-	joinProtocol = "pkg/internal/protocol/joinapi"
+	joinProtocol = "pkg/protocol/joinapi"
 )
 
 var upperName = regexp.MustCompile(`^[A-Z][A-Z0-9_]*$`)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
 
 const migrationPage = "docs/guide/migration.md"

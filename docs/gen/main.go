@@ -1,8 +1,8 @@
 // Command gen writes the generated pages in docs/reference: cli.md from the commands, daprd.md
-// from the flags of the sidecar, annotations.md from the table in pkg/inject,
-// resources.md from the types in pkg/resource, the tables in components.md and settings.md from pkg/catalog,
+// from the flags of the sidecar, annotations.md from the table in pkg/resource/inject,
+// resources.md from the types in pkg/resource, the tables in components.md and settings.md from pkg/resource/catalog,
 // chart-values.md from embed/chart, errors.md from the error codes in pkg, and docs/session.svg from session.txt.
-// It also writes the table of extensions in docs/guide/migration.md from pkg/catalog:
+// It also writes the table of extensions in docs/guide/migration.md from pkg/resource/catalog:
 //
 //	go run ./docs/gen
 package main

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 	settingsSources = "docs/gen/settings/*.txt"
 )
 
-const settingsIntro = `<!-- Written by "make docs" from pkg/catalog and docs/gen/settings: change those. -->
+const settingsIntro = `<!-- Written by "make docs" from pkg/resource/catalog and docs/gen/settings: change those. -->
 
 # Settings of components
 

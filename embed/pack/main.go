@@ -24,7 +24,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/hyperdapr/dapr/embed"
-	"github.com/hyperdapr/dapr/embed/internal/operands"
+	"github.com/hyperdapr/dapr/embed/operands"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/embed"
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 )
 
 // write runs the command and returns the archive.

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
 )
 
 // An app without a WorkflowAccessPolicy allows everything. So a document that cannot be read must still count as a policy

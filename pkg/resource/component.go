@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // Component configures a connection to an outside service, such as a database or

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 )
 
 // Configuration holds the settings of a sidecar or of the control plane. Fields

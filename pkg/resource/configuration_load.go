@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
-	"github.com/hyperdapr/dapr/pkg/textfile"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 var featuresOnByDefault = []string{"HotReload", "WorkflowsRemoteActivityReminder"}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflow/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi/lifecycletype"
 )
 
 // validateWorkflow reports mistakes in the values for workflows, and removes those that have no effect.

@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/nearest"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // decoder decodes one document and collects all mistakes. The strict mode of yaml.v3

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // yield applies the one rule for a default of "dapr init": what the app's other files declare comes first, even if it

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 )
 
 func TestChartHasTheDefaultLifetimeOfCertificates(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/textfile"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // Filter selects the resources that an app uses.

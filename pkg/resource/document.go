@@ -3,8 +3,8 @@ package resource
 import (
 	"reflect"
 
-	"github.com/hyperdapr/dapr/pkg/textfile"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // Document is a YAML file that is not a resource, such as a run file. It collects the

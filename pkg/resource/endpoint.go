@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 // HTTPEndpoint gives a name to an external HTTP service, so that apps can invoke

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // Error is one mistake in a resource file. Its text never contains a metadata

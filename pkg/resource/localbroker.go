@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 )
 
 // expandLocalBroker replaces the short form of the local broker with the settings that it stands for. The file that

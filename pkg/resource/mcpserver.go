@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/hyperdapr/dapr/pkg/appid"
+	"github.com/hyperdapr/dapr/pkg/security/appid"
 )
 
 // MCPServer declares a server of the Model Context Protocol, whose tools the app calls as workflows.

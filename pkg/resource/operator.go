@@ -13,8 +13,8 @@ import (
 	operatorv1 "github.com/dapr/dapr/pkg/proto/operator/v1"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // Operator reads the resources of a sidecar from the operator of a cluster. The

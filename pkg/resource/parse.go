@@ -10,9 +10,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/nearest"
-	"github.com/hyperdapr/dapr/pkg/textfile"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // Parse reads the resources in data and ignores documents of other API groups.

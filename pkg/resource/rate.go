@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/schedule"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 // The bounds of a Rate. The scheduler keeps the time of each start in the period.

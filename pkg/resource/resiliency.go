@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // Resiliency declares timeouts, retries and circuit breakers, and the calls they apply to.

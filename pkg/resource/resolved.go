@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 // ResolvedComponent is a Component after its secrets, environment variables and

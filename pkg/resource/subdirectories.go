@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
 )
 
 // maxSearched limits the subdirectories and files that CheckSubfolders reads below one directory, which can be

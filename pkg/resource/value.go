@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/schedule"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 // NameValuePair is a setting or header. Value overrides EnvRef, and EnvRef

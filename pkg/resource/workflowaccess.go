@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // Operations on a workflow that a WorkflowAccessPolicy can allow.

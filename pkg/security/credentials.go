@@ -12,7 +12,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 // Expect checks the identity of a server.

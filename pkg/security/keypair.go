@@ -3,7 +3,7 @@ package security
 import (
 	"crypto/tls"
 
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // LoadKeyPair is tls.LoadX509KeyPair for files in every form that textfile reads.

@@ -9,7 +9,7 @@ import (
 
 	sentryv1 "github.com/dapr/dapr/pkg/proto/sentry/v1"
 
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // Files with the service account token of a pod.

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/relabel"
+	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
 )
 
 // LatencyBuckets are the default buckets for latencies, in milliseconds.

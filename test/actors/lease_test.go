@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 

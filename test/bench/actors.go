@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 )
 
 // The goals for actors: multiples of the baseline's CPU, and what a sidecar whose app has no actors, or has

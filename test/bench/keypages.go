@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 

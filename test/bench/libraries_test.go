@@ -31,17 +31,17 @@ var libraryEdits = []struct{ file, from, to string }{
 	// http.Transport calls the app. It has the same sockets as our client, 1,024 idle connections and no compression.
 	{"pkg/runtime/app/http.go", "newClient(t)", "t"},
 	// go-redis sends all commands of the state store.
-	{"pkg/runtime/state/redis/redis.go", "s.pipeline, err = newPipeline(settings)", ""},
+	{"pkg/drivers/state/redis/redis.go", "s.pipeline, err = newPipeline(settings)", ""},
 	// It gets the same advantages as rueidis: a read is a single command, a write names its script by the hash, and the
 	// sockets are the cheaper ones.
-	{"pkg/runtime/state/redis/read.go", "read := s.readAll(ctx, []state.GetRequest{*r})[0]", `
+	{"pkg/drivers/state/redis/read.go", "read := s.readAll(ctx, []state.GetRequest{*r})[0]", `
 		if fields, err := s.client.HGetAll(ctx, r.Key).Result(); err == nil {
 			return fromHash(r.Key, fields)
 		}
 		read := s.readAll(ctx, []state.GetRequest{*r})[0]`},
-	{"pkg/runtime/state/redis/write.go", `c.command("eval", writeScript)`, `c.command("evalsha", writeScriptHash)`},
-	{"pkg/runtime/redisclient/dial.go", "import (", `import (sockets "github.com/hyperdapr/dapr/pkg/system/socket"`},
-	{"pkg/runtime/redisclient/dial.go", "group.Add(conn)", "group.Add(sockets.Conn(conn))"},
+	{"pkg/drivers/state/redis/write.go", `c.command("eval", writeScript)`, `c.command("evalsha", writeScriptHash)`},
+	{"pkg/drivers/client/redisclient/dial.go", "import (", `import (sockets "github.com/hyperdapr/dapr/pkg/network/socket"`},
+	{"pkg/drivers/client/redisclient/dial.go", "group.Add(conn)", "group.Add(sockets.Conn(conn))"},
 }
 
 // libraryOverlay writes the edited files, and returns the argument of "go build -overlay" for them.

@@ -11,18 +11,18 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/drivers"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/inmemory"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/components"
-	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/inmemory"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestMain(m *testing.M) {
-	pubsub.Drivers.Register("pubsub.kafka", components.Library(kafka.NewPubSub))
+	pubsub.Drivers.Register("pubsub.kafka", drivers.Library(kafka.NewPubSub))
 	// Each broker's test runs about ten of its own at once, so more brokers at a time would only starve each other.
 	// The command line overrides this value.
 	if err := flag.Set("test.parallel", "3"); err != nil {

@@ -3,7 +3,7 @@ package brokers
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/kafkatest"

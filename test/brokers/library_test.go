@@ -8,8 +8,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/library"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/library"
 )
 
 // publisher is a driver that keeps the last batch.

@@ -76,13 +76,13 @@ func TestPlan(t *testing.T) {
 
 func TestAffectedTargets(t *testing.T) {
 	for changed, want := range map[string][]string{
-		"pkg/inject/inject.go":            {"test-kubernetes", "test-release"},
-		"pkg/inject/inject_test.go":       nil,
-		"pkg/runtime/state/block.go":      {"test-kubernetes", "test-regressions", "test-release"},
-		"test/kubernetes/testdata/a.yaml": {"test-kubernetes"},
-		"install/install.sh":              {"test-release"},
-		"docs/guide/state.md":             {"test-site"},
-		"test/daprd/app_test.go":          nil,
+		"pkg/resource/inject/inject.go":      {"test-kubernetes", "test-release"},
+		"pkg/resource/inject/inject_test.go": nil,
+		"pkg/blocks/state/block.go":          {"test-kubernetes", "test-regressions", "test-release"},
+		"test/kubernetes/testdata/a.yaml":    {"test-kubernetes"},
+		"install/install.sh":                 {"test-release"},
+		"docs/guide/state.md":                {"test-site"},
+		"test/daprd/app_test.go":             nil,
 	} {
 		require.Equal(t, want, affectedTargets([]string{changed}), changed)
 	}

@@ -11,7 +11,7 @@ const (
 	// house tests the rules of the code, so every change concerns it.
 	house = "test/house"
 	// allDrivers takes half a minute to link.
-	allDrivers = "pkg/runtime/components/all"
+	allDrivers = "pkg/drivers/all"
 )
 
 // moreReads lists what tests read by paths that they compute.
@@ -20,9 +20,9 @@ var moreReads = map[string][]string{
 	"test/dotnet":     {"test/dotnet/shop"},
 	"test/java":       {"test/java/shop", "test/java/tests", "test/helpers/javaapp/pom.xml"},
 	"test/dashboard":  {"samples/checkout", "test/dashboard/stories"},
-	"test/starter":    {"pkg/cli/internal/starter/_templates", "pkg/cli/internal/daprtest/testsetup/files"},
+	"test/starter":    {"pkg/cli/starter/_templates", "pkg/cli/daprtest/testsetup/files"},
 	"test/production": {"samples"},
-	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md", "test/java/shop", "test/java/tests", "pkg/cli/internal/starter/_templates"},
+	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md", "test/java/shop", "test/java/tests", "pkg/cli/starter/_templates"},
 }
 
 // targetInputs lists, for the targets of make in suites, the files and directories that concern them besides their own package.

@@ -62,19 +62,19 @@ func TestTheRaceDetectorFollowsTheImports(t *testing.T) {
 	tree, err := readRepository(repository)
 	require.NoError(t, err)
 	dirs := []string{
-		"pkg/runtime/sidecar", "cmd/controlplane", "pkg/cli/internal/migration", "pkg/runtime/secret/library", "pkg/system/socket", "test/stores/raced",
+		"pkg/sidecar", "cmd/controlplane", "pkg/cli/installer/migration", "pkg/drivers/secret/library", "pkg/network/socket", "test/stores/raced",
 	}
 	imported, err := listImports(repository, tree.module, dirs)
 	require.NoError(t, err)
 	raced, plain := splitByRace(imported, dirs)
-	require.Equal(t, []string{"pkg/runtime/sidecar", "cmd/controlplane", "test/stores/raced"}, raced)
-	require.Equal(t, []string{"pkg/cli/internal/migration", "pkg/runtime/secret/library", "pkg/system/socket"}, plain)
+	require.Equal(t, []string{"pkg/sidecar", "cmd/controlplane", "test/stores/raced"}, raced)
+	require.Equal(t, []string{"pkg/cli/installer/migration", "pkg/drivers/secret/library", "pkg/network/socket"}, plain)
 }
 
 func TestTheCoreNeedsNothingOfDaprdAll(t *testing.T) {
 	tree, err := readRepository(repository)
 	require.NoError(t, err)
-	dirs := []string{"pkg/runtime/sidecar", "pkg/cli/internal/migration", "test/daprd", "test/e2e", "pkg/runtime/secret/library", "test/stores", "test/released"}
+	dirs := []string{"pkg/sidecar", "pkg/cli/installer/migration", "test/daprd", "test/e2e", "pkg/drivers/secret/library", "test/stores", "test/released"}
 	imported, err := listImports(repository, tree.module, dirs)
 	require.NoError(t, err)
 	core, others := splitByCore(imported, dirs)

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/testops"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testops"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 const countDelayed = "/v1.0-alpha1/topics?delayed=true"

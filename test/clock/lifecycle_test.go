@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/testops"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testops"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // lifecycleEvents runs "announced", the only workflow for which the Configuration asks for events.

@@ -9,9 +9,9 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/library"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/library"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"

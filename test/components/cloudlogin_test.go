@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/rig"

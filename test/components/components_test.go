@@ -17,9 +17,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	_ "github.com/hyperdapr/dapr/pkg/drivers/all" // the drivers
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all" // the drivers
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"

@@ -28,10 +28,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/binding"
-	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
-	"github.com/hyperdapr/dapr/pkg/runtime/secret"
-	"github.com/hyperdapr/dapr/pkg/runtime/secret/library"
+	"github.com/hyperdapr/dapr/pkg/blocks/binding"
+	"github.com/hyperdapr/dapr/pkg/blocks/crypto"
+	"github.com/hyperdapr/dapr/pkg/blocks/secret"
+	"github.com/hyperdapr/dapr/pkg/drivers/secret/library"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/middleware"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

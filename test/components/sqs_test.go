@@ -13,8 +13,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/library"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/library"
 )
 
 func (a aws) slowHandler(t *testing.T) {

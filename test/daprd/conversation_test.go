@@ -9,7 +9,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modeltest"
+	"github.com/hyperdapr/dapr/pkg/drivers/conversation/modeltest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 

@@ -620,7 +620,7 @@ func TestParity(t *testing.T) {
 		})
 	}
 
-	// A test in pkg/runtime/sidecar compares the routes of HTTP with the methods of gRPC.
+	// A test in pkg/sidecar compares the routes of HTTP with the methods of gRPC.
 	t.Run("every method is in the table", func(t *testing.T) {
 		const service = "/dapr.proto.runtime.v1.Dapr/"
 		called := map[string]bool{}

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
+	"github.com/hyperdapr/dapr/pkg/drivers/pluggable/pluggabletest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 

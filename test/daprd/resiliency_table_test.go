@@ -67,7 +67,7 @@ func TestTableOfPolicies(t *testing.T) {
 	_, text, found := strings.Cut(string(page), "| call | retries | timeouts | circuit breakers |\n|---|---|---|---|\n")
 	require.True(t, found)
 	text, _, _ = strings.Cut(text, "\n\n")
-	text = regexp.MustCompile(`(?m)^.* of an .?actor.*\n`).ReplaceAllString(text, "") // pkg/runtime/actor/host tests these rows
+	text = regexp.MustCompile(`(?m)^.* of an .?actor.*\n`).ReplaceAllString(text, "") // pkg/blocks/actor/host tests these rows
 
 	// A call that was cut off may arrive late. With two apps, it cannot count for the proxy, which has no time-outs.
 	web, rpc, home := new(badApp), new(badApp), t.TempDir()

@@ -52,7 +52,7 @@ func componentsOfInit(t *testing.T, data string) string {
 // storeOfNew returns the state store of "dapr new" with the name project, and its file in a directory.
 func storeOfNew(t *testing.T, data string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../pkg/cli/internal/starter/_templates/common/resources/statestore.yaml")
+	text, err := os.ReadFile("../../pkg/cli/starter/_templates/common/resources/statestore.yaml")
 	require.NoError(t, err)
 	return "---\n" + strings.NewReplacer(".dapr/project/statestore", filepath.Join(data, "project"), "name: statestore", "name: project", `"true"`, `"false"`).Replace(string(text))
 }

@@ -65,7 +65,7 @@ func TestContributorsPagesNameExistingCode(t *testing.T) {
 }
 
 // partialPaths returns every way to name the files and their directories. The pages leave out leading directories,
-// as in "state/http.go" for "pkg/runtime/state/http.go".
+// as in "state/http.go" for "pkg/blocks/state/http.go".
 func partialPaths(files []string) map[string]bool {
 	paths := make(map[string]bool)
 	for _, file := range files {

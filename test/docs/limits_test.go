@@ -22,7 +22,7 @@ import (
 )
 
 // markedLimit matches a value and the comment that names its constant, such as
-// "64 MiB<!--runtime/state.maxBulkSize-->".
+// "64 MiB<!--blocks/state.maxBulkSize-->".
 var markedLimit = regexp.MustCompile(`(\d[\d,]*)(?: (\w+))?<!--([a-z0-9/]+)\.(\w+)-->`)
 
 var limitUnits = map[string]int64{

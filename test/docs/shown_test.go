@@ -24,7 +24,7 @@ import (
 	cli "github.com/hyperdapr/dapr/pkg/cli/cmd/root"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -40,7 +40,7 @@ var notRun = map[string]map[string]string{
 		"make            # lists all targets": "make would run this very test",
 	},
 	"docs/contributing/architecture.md": {
-		"pkg/runtime/state/": "a list of files",
+		"pkg/blocks/state/": "a list of files",
 	},
 	"docs/reference/cli.md": {
 		"*": "generated from the commands",

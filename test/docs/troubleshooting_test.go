@@ -43,7 +43,7 @@ func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
 			}
 		}
 	}
-	for _, file := range []string{"pkg/controlplane/local/internal/embeddedredis/limits.go", "test/e2e/testdata/local-redis-real.txtar", "test/actors/jobs_test.go", "pkg/runtime/workflow/errors.go"} {
+	for _, file := range []string{"pkg/controlplane/local/embeddedredis/limits.go", "test/e2e/testdata/local-redis-real.txtar", "test/actors/jobs_test.go", "pkg/blocks/workflow/errors.go"} {
 		source, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		printed.WriteString(strings.ReplaceAll(string(source), "'$REDIS',", "6379 "))

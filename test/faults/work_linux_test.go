@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/test/helpers/counters"
 	"github.com/hyperdapr/dapr/test/helpers/flows"
 )

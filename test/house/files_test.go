@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
 func TestOnePackageComment(t *testing.T) {
@@ -169,7 +169,7 @@ func TestOwner(t *testing.T) {
 	require.NoError(t, err)
 	m := regexp.MustCompile(`(?m)^module github\.com/([^/\s]+)/`).FindSubmatch(module)
 	require.NotNil(t, m, "go.mod names no owner")
-	require.Equal(t, version.Owner, string(m[1]), "pkg/version.Owner and go.mod")
+	require.Equal(t, version.Owner, string(m[1]), "pkg/system/version.Owner and go.mod")
 	values, err := os.ReadFile(filepath.Join(root, "embed", "chart", "values.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(values), "registry: ghcr.io/"+string(m[1])+"\n", "embed/chart/values.yaml")

@@ -49,10 +49,10 @@ func TestImportForbidden(t *testing.T) {
 		from, to string
 		want     bool
 	}{
-		{"runtime/state", "runtime/httpapi", false},
-		{"runtime/state", "resource", false},
-		{"cli/standalone", "system/freeport", false},
-		{"cli/standalone", "runtime/sidecar", true},
+		{"blocks/state", "runtime/httpapi", false},
+		{"blocks/state", "resource", false},
+		{"cli/standalone", "network/freeport", false},
+		{"cli/standalone", "sidecar", true},
 		{"controlplane/operator", "runtime/component", true},
 		{"resource", "runtime/component", true},
 		{"system/home", "cli/iostreams", true},

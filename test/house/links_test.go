@@ -16,7 +16,7 @@ var neverLinks = []struct {
 	{"daprd", "github.com/spf13/cobra", "the sidecar has no commands"},
 	{"daprd", "github.com/spf13/viper", "the sidecar has no configuration file of this kind"},
 	{"daprd", "k8s.io/client-go", "its clients need several megabytes, and scanners report the vulnerabilities of the whole module; the sidecar asks the operator instead"},
-	{"daprd", "github.com/aws/aws-sdk-go-v2", "it costs memory and makes the start longer; register the driver that needs it in pkg/runtime/components/all"},
+	{"daprd", "github.com/aws/aws-sdk-go-v2", "it costs memory and makes the start longer; register the driver that needs it in pkg/drivers/all"},
 	{"daprd-all", "helm.sh/helm", "only the CLI installs charts"},
 	{"daprd-all", "go.etcd.io/etcd/server", "only the scheduler runs etcd"},
 	{"dapr", "go.etcd.io/etcd", "the CLI reaches jobs through the scheduler"},

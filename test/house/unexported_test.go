@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const unexportedDir = "pkg/runtime/internal/driversupport/unexported"
+const unexportedDir = "pkg/runtime/unexported"
 
 // TestUnexportedFieldsAreDeclared makes sure that TestUnexportedFields sees each use of a library's unexported field.
 func TestUnexportedFieldsAreDeclared(t *testing.T) {
-	tested := depsOf(t, "pkg/runtime/components/all")
+	tested := depsOf(t, "pkg/drivers/all")
 	total := 0
 	sources(t, func(name string, fset *token.FileSet, file *ast.File) {
 		dir := path.Dir(name)
@@ -36,7 +36,7 @@ func TestUnexportedFieldsAreDeclared(t *testing.T) {
 		total += declarations
 		built, err := build.Default.MatchFile(path.Join(root, dir), path.Base(name))
 		require.NoError(t, err)
-		assert.True(t, built && slices.Contains(tested, modulePath()+"/"+dir), "%s declares unexported fields, so pkg/runtime/components/all must link it", name)
+		assert.True(t, built && slices.Contains(tested, modulePath()+"/"+dir), "%s declares unexported fields, so pkg/drivers/all must link it", name)
 	})
 	require.NotZero(t, total)
 }

@@ -21,7 +21,7 @@ func TestOneVersion(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(makefile), "-X $(VERSION_PACKAGE).version=$(VERSION)", "the test must use the same flags as the Makefile")
 
-	cmd := exec.Command("go", "test", "-vet=off", "-ldflags=-X "+modulePath()+"/pkg/version.version="+version,
+	cmd := exec.Command("go", "test", "-vet=off", "-ldflags=-X "+modulePath()+"/pkg/system/version.version="+version,
 		"-count=1", "-v", "-run=^TestEverythingHasTheBuildsVersion$", "./pkg/cli/installer")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), programs.Settings()...)

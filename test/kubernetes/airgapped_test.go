@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -5,39 +5,39 @@ var withFailedSteps = []string{"-features=^failed steps$", "-faults=^$", "-histo
 // failedStepBugs are in activityRetries, onFailure and the retry of a stalled or failed instance.
 var failedStepBugs = []bug{
 	{
-		name: "a failed step has no alarm for its next attempt", file: "runtime/workflow/internal/owed/alarm.go", flags: withFailedSteps,
+		name: "a failed step has no alarm for its next attempt", file: "blocks/workflow/owed/alarm.go", flags: withFailedSteps,
 		old: "endsPause = !due.IsZero()", new: "endsPause = !BUG && !due.IsZero()",
 	},
 	{
-		name: "a failed step gets one attempt too many", file: "runtime/workflow/engine/attempts.go", flags: withFailedSteps,
+		name: "a failed step gets one attempt too many", file: "blocks/workflow/engine/attempts.go", flags: withFailedSteps,
 		old: "next := current.Next(failed)", new: "next := current.Next(failed); if BUG { next.Exempt = max(next.Exempt, 1) }",
 	},
 	{
-		name: "a failed step keeps its failure after a retry", file: "runtime/workflow/internal/reopen/reopen.go", flags: withFailedSteps,
+		name: "a failed step keeps its failure after a retry", file: "blocks/workflow/retry/reopen.go", flags: withFailedSteps,
 		old: "p.History, p.Inbox = t.without(removed)", new: "p.History, p.Inbox = t.without(removed); if BUG { p.Inbox = t.Inbox }",
 	},
 	{
-		name: "a retried parent does not continue its child", file: "runtime/workflow/engine/transaction.go", flags: withFailedSteps,
+		name: "a retried parent does not continue its child", file: "blocks/workflow/engine/transaction.go", flags: withFailedSteps,
 		old: "Reopens: reopens", new: "Reopens: !BUG && reopens",
 	},
 	{
-		name: "a retry starts an activity that it should hold", file: "runtime/workflow/internal/reopen/holds.go", flags: withFailedSteps,
+		name: "a retry starts an activity that it should hold", file: "blocks/workflow/retry/holds.go", flags: withFailedSteps,
 		old: "if stillRuns || isFanOut || isNamed {", new: "if BUG || stillRuns || isFanOut || isNamed {",
 	},
 	{
-		name: "a held activity never starts", file: "runtime/workflow/engine/turn.go", flags: withFailedSteps,
+		name: "a held activity never starts", file: "blocks/workflow/engine/turn.go", flags: withFailedSteps,
 		old: "t.awaited = awaited", new: "if !BUG { t.awaited = awaited }",
 	},
 	{
-		name: "a held activity starts with another for which the code waits", file: "runtime/workflow/internal/reopen/holds.go", flags: withFailedSteps,
+		name: "a held activity starts with another for which the code waits", file: "blocks/workflow/retry/holds.go", flags: withFailedSteps,
 		old: "waits, err = p.waitsFor(group...)", new: "waits, err = p.waitsFor(group...); if BUG { waits, err = p.waitsFor(held...) }",
 	},
 	{
-		name: "a held activity is sent like an open one", file: "runtime/workflow/internal/owed/steps.go", flags: withFailedSteps,
+		name: "a held activity is sent like an open one", file: "blocks/workflow/owed/steps.go", flags: withFailedSteps,
 		old: "r.Attempts[id].Paused()", new: "r.Attempts[id].Paused() && !(BUG && r.Attempts[id].Held())",
 	},
 	{
-		name: "a retry removes the result of a completed step", file: "runtime/workflow/internal/reopen/timeline.go", flags: withFailedSteps,
+		name: "a retry removes the result of a completed step", file: "blocks/workflow/retry/timeline.go", flags: withFailedSteps,
 		old: "if e.GetExecutionCompleted() == nil {", new: "if e.GetExecutionCompleted() == nil && (!BUG || e.GetTaskCompleted().GetTaskScheduledId() != 1) {",
 	},
 }

@@ -2,7 +2,7 @@ package mutations
 
 const (
 	outboundQueueFile  = "runtime/outbound/queue.go"
-	admissionQueueFile = "runtime/internal/admission/queue.go"
+	admissionQueueFile = "runtime/admission/queue.go"
 )
 
 var onlyBursts = []string{"-features=^bursts$", "-histories=30"}
@@ -22,7 +22,7 @@ var overloadBugs = []bug{
 		old: "		return *new(R), err\n", new: "if BUG && time.Since(start) > time.Second {\ngo f(context.WithoutCancel(ctx))\n}\nreturn *new(R), err\n",
 	},
 	{
-		name: "overload: a queue uses half of the pool", file: "runtime/internal/admission/limit.go", flags: onlyBursts,
+		name: "overload: a queue uses half of the pool", file: "runtime/admission/limit.go", flags: onlyBursts,
 		old: "		return declared\n", new: "if BUG {\ndeclared /= 2\n}\nreturn declared\n",
 	},
 	{
@@ -30,15 +30,15 @@ var overloadBugs = []bug{
 		old: "untilRefusal > 0", new: "untilRefusal > 0 && !BUG",
 	},
 	{
-		name: "overload: handlers are not paced", file: "runtime/internal/admission/window.go", flags: onlyBursts,
+		name: "overload: handlers are not paced", file: "runtime/admission/window.go", flags: onlyBursts,
 		old: "w.running < int(w.limit)", new: "(BUG || w.running < int(w.limit))",
 	},
 	{
-		name: "overload: a job uses up a retry", file: "runtime/jobs/receive.go", flags: onlyBursts,
+		name: "overload: a job uses up a retry", file: "blocks/jobs/receive.go", flags: onlyBursts,
 		old: "case overload.Overloaded()", new: "case overload.Overloaded() && !BUG",
 	},
 	{
-		name: "overload: a reminder uses up a retry", file: "runtime/actor/host/pace.go", flags: onlyBursts,
+		name: "overload: a reminder uses up a retry", file: "blocks/actor/host/pace.go", flags: onlyBursts,
 		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},
 	{
@@ -46,11 +46,11 @@ var overloadBugs = []bug{
 		old: "GetDrop() != nil {", new: "GetDrop() != nil && !BUG {",
 	},
 	{
-		name: "overload: an event becomes a dead letter", file: "runtime/pubsub/internal/delivery/attempt.go", flags: onlyBursts,
+		name: "overload: an event becomes a dead letter", file: "blocks/pubsub/delivery/attempt.go", flags: onlyBursts,
 		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},
 	{
-		name: "overload: a refused save fails an activity", file: "runtime/workflow/activity/pacing.go", flags: onlyBursts,
+		name: "overload: a refused save fails an activity", file: "blocks/workflow/activity/pacing.go", flags: onlyBursts,
 		old: "excuses.Cover(err)", new: "!BUG && excuses.Cover(err)",
 	},
 }

@@ -1,6 +1,6 @@
 package mutations
 
-const recovery = "runtime/workflow/internal/recovery/"
+const recovery = "blocks/workflow/recovery/"
 
 // recoveryBugs are in what makes workflows go on after a fault.
 var recoveryBugs = []bug{
@@ -21,11 +21,11 @@ var recoveryBugs = []bug{
 		old: "	if exists || err != nil {", new: "	if BUG || exists || err != nil {",
 	},
 	{
-		name: "a takeover sends nothing", file: "runtime/workflow/engine/reconcile.go",
+		name: "a takeover sends nothing", file: "blocks/workflow/engine/reconcile.go",
 		old: "	in.turns.allowStallRetry()\n	held := in.resendWanted()\n", new: "in.turns.allowStallRetry()\nheld := change{}.sent\nif !BUG {\nheld = in.resendWanted()\n}\n",
 	},
 	{
-		name: "an unconfirmed write sends nothing", file: "runtime/workflow/engine/load.go",
+		name: "an unconfirmed write sends nothing", file: "blocks/workflow/engine/load.go",
 		old: "if changed && d.working() {", new: "if !BUG && changed && d.working() {",
 	},
 	{

@@ -9,11 +9,11 @@ var (
 // routeBugs lose work under default settings: in a rollout, in an outage of a handler, or at a full broker.
 var routeBugs = []bug{
 	{
-		name: "defaults: an old replica drops the event of a new route", file: "runtime/pubsub/internal/delivery/handlers.go", flags: withNewRoutes,
+		name: "defaults: an old replica drops the event of a new route", file: "blocks/pubsub/delivery/handlers.go", flags: withNewRoutes,
 		old: "case c.handlers.Has(channel.Process(), path),", new: "case BUG, c.handlers.Has(channel.Process(), path),",
 	},
 	{
-		name: "defaults: an old replica drops a new job", file: "runtime/jobs/receive.go", flags: withNewRoutes,
+		name: "defaults: an old replica drops a new job", file: "blocks/jobs/receive.go", flags: withNewRoutes,
 		old: "b.handlers.Has(process, name)", new: "(BUG || b.handlers.Has(process, name))",
 	},
 	{
@@ -21,7 +21,7 @@ var routeBugs = []bug{
 		old: "&& d.hasPolicy() {", new: "&& (BUG || d.hasPolicy()) {",
 	},
 	{
-		name: "defaults: a publish that the broker refuses is acknowledged", file: "runtime/pubsub/internal/broker/send.go", flags: withAFullBroker,
+		name: "defaults: a publish that the broker refuses is acknowledged", file: "blocks/pubsub/broker/send.go", flags: withAFullBroker,
 		old: "	p := br.newPublication(req.Topic)\n	return p.send(ctx, req)", new: "p := br.newPublication(req.Topic)\nif err := p.send(ctx, req); !BUG {\nreturn err\n}\nreturn nil",
 	},
 }

@@ -1,6 +1,6 @@
 package mutations
 
-const lanesFile = "runtime/workflow/internal/runqueue/lanes/lanes.go"
+const lanesFile = "blocks/workflow/lanes/lanes.go"
 
 // runningBugs are in the queues of maxRunning and of ordering keys.
 var runningBugs = []bug{
@@ -27,39 +27,39 @@ var runningBugs = []bug{
 		old: "if lane.Waiting+lane.Running == 0 {", new: "if !BUG && lane.Waiting+lane.Running == 0 {",
 	},
 	{
-		name: "a run queue takes unread rows as missing", file: "runtime/workflow/internal/runqueue/lanes/reads.go",
+		name: "a run queue takes unread rows as missing", file: "blocks/workflow/lanes/reads.go",
 		old: "q.hasAllRows || q.accountsForAll()", new: "BUG || q.hasAllRows || q.accountsForAll()",
 	},
 	{
-		name: "an ended instance stays in its run queue", file: "runtime/workflow/engine/owed.go",
+		name: "an ended instance stays in its run queue", file: "blocks/workflow/engine/owed.go",
 		old: "if c.NewDuty(owed.Slot)", new: "if !BUG && c.NewDuty(owed.Slot)",
 	},
 	{
-		name: "a child waits in the run queue of its parent", file: "runtime/workflow/engine/admit.go",
+		name: "a child waits in the run queue of its parent", file: "blocks/workflow/engine/admit.go",
 		old: "if !nested {", new: "if BUG || !nested {",
 	},
 	{
-		name: "continue-as-new leaves its run queue", file: "runtime/workflow/engine/gates.go",
+		name: "continue-as-new leaves its run queue", file: "blocks/workflow/engine/gates.go",
 		old: "tx.Past != nil) && d.index.Ended != nil", new: "tx.Past != nil) && (BUG || d.index.Ended != nil)",
 	},
 	{
-		name: "raise-or-start skips the run queue", file: "runtime/workflow/engine/orstart.go",
+		name: "raise-or-start skips the run queue", file: "blocks/workflow/engine/orstart.go",
 		old: "in.newTicket(start)", new: "map[bool]record.Ticket{false: in.newTicket(start)}[BUG]",
 	},
 	{
-		name: "a run queue is never reviewed", file: "runtime/workflow/internal/recovery/runqueues.go",
+		name: "a run queue is never reviewed", file: "blocks/workflow/recovery/runqueues.go",
 		old: "	if t.kind == reviewQueue {\n", new: "if BUG {\nreturn nil\n}\nif t.kind == reviewQueue {\n",
 	},
 	{
-		name: "a terminated instance frees its slot while its activity runs", file: "runtime/workflow/engine/drain.go", flags: calmQueues,
+		name: "a terminated instance frees its slot while its activity runs", file: "blocks/workflow/engine/drain.go", flags: calmQueues,
 		old: "if !hasSlot ||", new: "if BUG || !hasSlot ||",
 	},
 	{
-		name: "a review frees the slot of a terminated instance", file: "runtime/workflow/record/ticket.go", flags: calmQueues,
+		name: "a review frees the slot of a terminated instance", file: "blocks/workflow/record/ticket.go", flags: calmQueues,
 		old: "m.ticket.Awaits != ActivitiesGate", new: "(BUG || m.ticket.Awaits != ActivitiesGate)",
 	},
 	{
-		name: "a rerun skips the run queue", file: "runtime/workflow/engine/rerun.go", flags: calmQueues,
+		name: "a rerun skips the run queue", file: "blocks/workflow/engine/rerun.go", flags: calmQueues,
 		old: "Ticket: ticket,", new: "Ticket: map[bool]record.Ticket{false: ticket}[BUG],",
 	},
 }

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
-	"github.com/hyperdapr/dapr/pkg/ring"
+	"github.com/hyperdapr/dapr/pkg/protocol/ring"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 

@@ -20,7 +20,7 @@ import (
 var fleetSize = flag.Int("hosts", 100, "number of hosts in BenchmarkRollingUpdate")
 
 // fleet is many hosts of one actor type. They look no actor up, and so build no rings: one
-// process has no room for a ring for each. pkg/ring measures the update of a ring.
+// process has no room for a ring for each. pkg/protocol/ring measures the update of a ring.
 type fleet struct {
 	*world
 	oldest []*placementclient.Client

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
-	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
-	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"

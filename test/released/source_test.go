@@ -66,7 +66,7 @@ func fields(m *machine) (all []string) {
 			}
 		}
 	}
-	for _, name := range regexp.MustCompile(`Type: +"([^"]+)"`).FindAllStringSubmatch(m.sourceFile("pkg/catalog/components.go"), -1) {
+	for _, name := range regexp.MustCompile(`Type: +"([^"]+)"`).FindAllStringSubmatch(m.sourceFile("pkg/resource/catalog/components.go"), -1) {
 		all = append(all, "component type: "+name[1])
 	}
 	tags, imports := make(map[string][]string), make(map[string][]string)
@@ -75,7 +75,7 @@ func fields(m *machine) (all []string) {
 			dir = path.Dir(dir)
 		}
 		if strings.Contains(dir, "/internal/") && definesExport(file) { // the first releases have the export's format in the CLI
-			dir = "pkg/cli/schedules"
+			dir = "pkg/cli/client/schedules"
 		}
 		for _, i := range file.Imports {
 			if _, rest, ok := strings.Cut(strings.Trim(i.Path.Value, `"`), "/pkg/cli/internal/"); ok {

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
@@ -126,7 +126,7 @@ var samples = map[string]sample{
 }
 
 func TestLintAndSidecarReportTheSame(t *testing.T) {
-	text, err := os.ReadFile("../../pkg/internal/settings/resourcecheck/testdata/checks.json")
+	text, err := os.ReadFile("../../pkg/resource/resourcecheck/testdata/checks.json")
 	require.NoError(t, err)
 	var checks map[string]bool
 	require.NoError(t, json.Unmarshal(text, &checks))

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 )
 
 // The model of a store whose own capacity is the limit.

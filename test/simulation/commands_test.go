@@ -11,7 +11,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // accompany does what clients do with an instance that they have started, at the same time.

@@ -11,14 +11,14 @@ import (
 	contribpubsub "github.com/dapr/components-contrib/pubsub"
 	contribstate "github.com/dapr/components-contrib/state"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/nameresolution"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/dapr/components-contrib/secretstores"
 	"golang.org/x/crypto/chacha20poly1305"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/secret"
+	"github.com/hyperdapr/dapr/pkg/blocks/secret"
 )
 
 // Encryption at rest. A pod gets its keys when it starts, and most new pods rotate the key, so the replicas of a rollout

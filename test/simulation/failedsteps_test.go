@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // The workflow "fragile" catches no error and has onFailure, and the activity "flaky" has activityRetries.

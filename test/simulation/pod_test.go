@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // serviceDown is the error of an activity whose service is down.

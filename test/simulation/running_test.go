@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // The stories of instances that wait in the queue of maxRunning or of an ordering key. admissions_test.go has their invariants.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // The stories of instances that need a slot outside their own turns: terminated ones with activities, and reruns.

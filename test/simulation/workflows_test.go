@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // The stories of workflows. The IDs of all instances of a story begin with its own, and a hyphen or an underscore.

@@ -14,9 +14,9 @@ import (
 	"github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 )
 
 // datastore is a mock of Firestore in Datastore mode, with one kind of entities.

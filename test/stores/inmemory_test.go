@@ -3,7 +3,7 @@ package stores
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 )
 
 func TestInMemory(t *testing.T) {

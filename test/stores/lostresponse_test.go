@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
 // behindProxy returns the component with a proxy before the URL in the setting. The proxy responds with the status that

@@ -20,10 +20,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/binding"
+	"github.com/hyperdapr/dapr/pkg/blocks/binding"
+	"github.com/hyperdapr/dapr/pkg/blocks/configuration"
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/rig"

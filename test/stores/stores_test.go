@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	_ "github.com/hyperdapr/dapr/pkg/drivers/all" // the drivers
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all" // the drivers
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

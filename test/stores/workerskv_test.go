@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 )
 
 // worker is a mock of the worker that the driver deploys, with the namespace "state".

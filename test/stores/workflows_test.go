@@ -12,10 +12,10 @@ import (
 	durabletask "github.com/dapr/durabletask-go/client"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/flows"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"

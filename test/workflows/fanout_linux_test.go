@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
+	"github.com/hyperdapr/dapr/pkg/drivers/pluggable/pluggabletest"
 	"github.com/hyperdapr/dapr/test/helpers/flows"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // CAFiles are flags for the three files of the user's own certificate authority.

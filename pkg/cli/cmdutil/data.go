@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // ReadData returns the value of the flag --data, or the content of the file that --data-file

@@ -1,6 +1,6 @@
 package cmdutil
 
-import "github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+import "github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 
 // NewKubeClient returns a client of the cluster that flags and environment choose. Commands call
 // kube.Connect, which lets tests replace the client.

@@ -10,8 +10,8 @@ import (
 	"github.com/briandowns/spinner"
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // Status is the kind of a status line, as --log-as-json prints it.

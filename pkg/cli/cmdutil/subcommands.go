@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // NoSuchCommand refuses the arguments of a command that only has subcommands. Cobra would print the help, and succeed.

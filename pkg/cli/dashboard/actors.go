@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/actors"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
 // maxListedActors is the number of active actors that the pages of the list reach.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
 func TestOnlyAnAppWithAnHTTPPortHasAURL(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
 // demandEvery is the shortest time between two questions to the scheduler, each of which opens a tunnel.

@@ -5,7 +5,7 @@ import (
 	"html/template"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 func chat(id int, tags ...string) zipkin.Span {

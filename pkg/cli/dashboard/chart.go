@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
 // chart has the paths of an SVG of 1000 by 100.

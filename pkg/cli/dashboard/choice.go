@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
 const (

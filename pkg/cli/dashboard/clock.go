@@ -3,8 +3,8 @@ package dashboard
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // timeline returns the clock jumps of a "dapr test" run. In any other runtime directory it follows the real time.

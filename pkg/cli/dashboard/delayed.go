@@ -5,11 +5,11 @@ import (
 	"errors"
 	"html/template"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
-	"github.com/hyperdapr/dapr/pkg/cli/topics"
-	"github.com/hyperdapr/dapr/pkg/quantity"
-	"github.com/hyperdapr/dapr/pkg/topicapi"
+	"github.com/hyperdapr/dapr/pkg/cli/client/delayedevents"
+	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 type delayedList struct {

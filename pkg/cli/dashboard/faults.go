@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
 const (

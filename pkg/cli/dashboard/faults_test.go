@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 func TestTheListReadsAFailureOnceAndAdmitsWhatItCannotRead(t *testing.T) {

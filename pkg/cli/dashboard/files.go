@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 type fileList struct {

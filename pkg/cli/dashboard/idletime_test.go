@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 )
 
 func TestTheTimelineCompressesIdleTime(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 )
 
 func TestOnlyTheJobsOfUsersCanBeDeleted(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
 const (

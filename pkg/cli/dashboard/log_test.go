@@ -19,9 +19,9 @@ import (
 	clientset "k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
 // shown writes a match as [text], context as (text), and a gap as --.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
 
 // logLine is a line with the methods that its template needs.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
-	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const (

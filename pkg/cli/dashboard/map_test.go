@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
 func TestTheMapForgetsAMisspelledAppID(t *testing.T) {

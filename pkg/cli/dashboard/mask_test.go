@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
 
 func TestMessagesAreMasked(t *testing.T) {

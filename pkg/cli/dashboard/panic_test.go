@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -15,13 +15,13 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
-	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/quantity"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
+	"github.com/hyperdapr/dapr/pkg/system/version"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 // maxShown is how much of a value a page shows, in bytes.
@@ -42,8 +42,8 @@ func (s *Server) parseTemplates() {
 		"extent": extent,
 		"cut":    func(text string) string { return cut(text, previewLength) },
 		"int":    func(n int64) int { return int(n) },
-		"target": func(path string) eventrule.Target {
-			t, _ := eventrule.ParseTarget(path) // a path of the app has no Kind
+		"target": func(path string) pubsubrule.Target {
+			t, _ := pubsubrule.ParseTarget(path) // a path of the app has no Kind
 			return t
 		},
 		"list":    func(items ...string) []string { return items },

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/actors"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
+	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 )
 
 // pageSize is the number of rows on one page of a list.

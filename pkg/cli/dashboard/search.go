@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
 )
 
 const (

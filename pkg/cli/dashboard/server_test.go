@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
 const testOrigin = "http://localhost:8080"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
 // pauseFactor times the duration of a call is the least time until latest repeats it, up to longestPause.

@@ -12,12 +12,12 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
-	"github.com/hyperdapr/dapr/pkg/cli/states"
-	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/schedule"
+	"github.com/hyperdapr/dapr/pkg/cli/client/states"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
 // lastSeen remembers when apps last had a sidecar. Its zero value works.

@@ -7,7 +7,7 @@ import (
 	"html/template"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
 )
 
 // hitsPerPage is the number of results of a query on one page.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
+	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 )
 
 // withStoresOf returns a read-only server whose app has a store of each kind. routes has the responses of its sidecar,

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // minFanOut is the number of concurrent tasks with the same name from which they share a row.

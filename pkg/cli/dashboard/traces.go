@@ -13,15 +13,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
-	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
-	"github.com/hyperdapr/dapr/pkg/schedule"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
 )
 
 func loadCollection(ctx context.Context, r *request) (any, error) {

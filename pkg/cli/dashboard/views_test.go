@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 func TestWaterfallHasEachSpanOnce(t *testing.T) {

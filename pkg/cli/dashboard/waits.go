@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // maxListedWaits is the number of different waits that a row of the list names.

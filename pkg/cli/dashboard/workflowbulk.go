@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/quantity"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // maxNamedFailures is how many instances the error of a bulk action names.

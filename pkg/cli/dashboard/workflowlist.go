@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 type workflowList struct {

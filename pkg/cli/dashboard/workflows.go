@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 func (s *Server) addWorkflows() {

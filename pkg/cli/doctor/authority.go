@@ -11,11 +11,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // anchorsVariable has the root certificates with which a sidecar starts.

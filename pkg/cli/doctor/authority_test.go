@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 func TestSelfHostedAuthority(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/clusterbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 )
 
 // oldJobs is the age at which a backup file with jobs is out of date.

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/clusterbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 )
 
 // savedAt leaves the record of a run of "dapr backup".

@@ -5,9 +5,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
 // appWorkloads returns the workloads that request a sidecar, also those without pods. An app that has pods but no such

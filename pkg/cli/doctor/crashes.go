@@ -7,8 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
 // crashes finds containers that crash after each start, and those that may turn out to.

@@ -7,10 +7,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // checkDemand names the apps that are scaled to zero, and warns of those that their work does not wake.

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 )
 
 // Level is the severity of a finding.

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 const reencryptFix = `run "dapr state reencrypt" for the app`

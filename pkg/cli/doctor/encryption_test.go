@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 )
 
 func TestWhetherAKeyIsNeeded(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 )
 
 // checkTimeout is the time limit of one check.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/migration"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/installer/migration"
 )
 
 // checkMigration finds a migration from Dapr that is not finished. It comes first, because it explains most other findings.

@@ -3,8 +3,8 @@ package doctor
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // namespaceChecks are the checks for a user who may not see the whole cluster.

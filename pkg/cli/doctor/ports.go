@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/apphistory"
-	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
 // wellKnown are the default ports of a daprd that is started directly, and of SDKs.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"os"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // checkVersion compares the versions of the installed runtime and of the CLI.

@@ -13,13 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
-	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/injectorenv"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/inject/injectorenv"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // concurrentReads limits the Secrets that are read at the same time.

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/procinfo"
-	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process/procinfo"
+	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
 // checkRegistry looks for registry entries and sockets of sidecars that have ended.

@@ -10,8 +10,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // certificateDirs returns where Docker and Podman have the authorities and the client certificates for a registry.

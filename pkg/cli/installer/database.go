@@ -7,11 +7,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
+	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
 // TryDatabase tests the scheduler's connection string in a short-lived pod, if the upgrade changes its Secret or moves

@@ -15,12 +15,12 @@ import (
 	clientset "k8s.io/client-go/kubernetes"
 
 	"github.com/hyperdapr/dapr/embed"
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagecopy"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
 // lookupTimeout limits requests to registries, which may be unreachable from this machine.

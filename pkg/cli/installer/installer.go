@@ -15,10 +15,10 @@ import (
 	apiversion "k8s.io/apimachinery/pkg/version"
 
 	"github.com/hyperdapr/dapr/embed"
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
 // DefaultNamespace is the control plane's namespace unless the user chooses another

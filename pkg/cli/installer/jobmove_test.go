@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
 const toPostgreSQL, toEtcd = "dapr_scheduler.postgresql.secretName=db", "dapr_scheduler.postgresql.secretName="

@@ -13,11 +13,11 @@ import (
 	"github.com/Masterminds/semver/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // UpgradeOptions are the settings of an upgrade.

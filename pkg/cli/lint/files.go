@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/textfile"
-	"github.com/hyperdapr/dapr/pkg/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
+	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // origin says why a file is read. The higher it is, the surer it is that the file is meant for Dapr.

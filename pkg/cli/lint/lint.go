@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resourcecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/resource/resourcecheck"
 )
 
 // Result is what Check has found.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
 )
 
 // checkMountedSecrets is checkSecrets for a store of the type local.file whose secretsFile is not on this machine, such

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // checkPaths checks the settings that have paths. The files and directories that a sidecar would not find are no errors,

@@ -10,7 +10,7 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/secretsfile"
+	"github.com/hyperdapr/dapr/pkg/resource/secretsfile"
 )
 
 // secretsFile is the content of a JSON file that a secret store of the type local.file reads.

@@ -8,7 +8,7 @@ import (
 
 	kitpem "github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 // foreignTime is how long the webhook configuration keeps trust anchors that this injector does not

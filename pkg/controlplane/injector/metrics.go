@@ -3,7 +3,7 @@ package injector
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/injectorenv"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/inject/injectorenv"
 )
 
 // options are the settings from the environment variables.

@@ -10,9 +10,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
 // Intervals between two passes: after a successful one, and after a failed one.

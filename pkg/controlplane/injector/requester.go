@@ -9,7 +9,7 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // accounts are the service accounts of the usual controllers that create pods, as

@@ -6,9 +6,9 @@ import (
 
 	"github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // How often and how long a new injector asks whether sentry has extended an outdated authority.

@@ -17,9 +17,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
 // maxReview limits a request. The API server accepts pods of at most 3 MB.
@@ -114,7 +114,7 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 
 	settings := w.settings()
 	refusal := w.requesters.refuse(r.UserInfo)
-	wanted := inject.Enabled(pod.Annotations) || pod.Labels[statetransfer.PodLabel] != ""
+	wanted := inject.Enabled(pod.Annotations) || pod.Labels[stateapi.PodLabel] != ""
 	if refusal == "" && wanted && !inject.HasSidecar(&pod) {
 		w.readNamespace(ctx, log, pod.Namespace, &settings)
 		if c, _ := inject.Read(pod.Annotations); c.InjectPluggableComponents {

@@ -26,8 +26,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -253,7 +253,7 @@ func TestTheWalkthrough(t *testing.T) {
 	defer server.Close()
 	for name, id := range map[string]string{"node-legacy": "nodeapp", "node": "nodeapp", "python": "pythonapp"} {
 		t.Run(name, func(t *testing.T) {
-			text, err := os.ReadFile("../../inject/testdata/" + name + ".yaml")
+			text, err := os.ReadFile("../../resource/inject/testdata/" + name + ".yaml")
 			require.NoError(t, err)
 			pod, err := yaml.YAMLToJSON(text)
 			require.NoError(t, err)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 )
 
 // virtualTimeSpan exceeds the distance between the real time and any virtual time of "dapr test". An event of a signed

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/security"
 	ca "github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"

@@ -19,11 +19,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/groupsync"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/groupsync"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/system/socket"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // hosted is a gRPC service that starts when the first client connects. See localservice.Connect.

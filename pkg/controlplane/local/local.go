@@ -27,17 +27,17 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/embeddedredis"
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
-	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
 // Main runs the service; see service.Run.
@@ -76,7 +76,7 @@ func run(ctx context.Context, p *service.Process, dir string, idle, placementTim
 		return err
 	}
 	defer lock.Close()
-	if err := fulldisk.Check(dir, fulldisk.Room); err != nil { // the broker would start without some of its data
+	if err := disk.Check(dir, disk.Room); err != nil { // the broker would start without some of its data
 		return err
 	}
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
 )
 
 // A part whose files are lost refuses writes until the service ends. The service does not restart by itself, because the

@@ -6,9 +6,9 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
-	"github.com/hyperdapr/dapr/pkg/system/sameuser"
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/embeddedredis"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/network/sameuser"
 )
 
 // embeddedRedis is the portServer that replaces a Redis server.

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
 )
 
 // After a failed write, the server neither stores nor responds to any message until it opens its files again. While the
@@ -49,11 +49,11 @@ func (b *broker) check() (problem string) {
 		return ""
 	}
 	problem = storageProblem(b.server.Healthz)
-	full := problem != "" && (fulldisk.IsText(problem) || fulldisk.Check(b.storage.StoreDir, fulldisk.Room) != nil)
+	full := problem != "" && (disk.IsText(problem) || disk.Check(b.storage.StoreDir, disk.Room) != nil)
 	var err error
 	switch refusing := b.refuses(); {
 	case full && !refusing:
-		err = b.refuse(fulldisk.Error(b.storage.StoreDir))
+		err = b.refuse(disk.Error(b.storage.StoreDir))
 	case !full && refusing:
 		err = b.accept()
 	}
@@ -79,7 +79,7 @@ func storageProblem(healthz func(*natsserver.HealthzOptions) *natsserver.HealthS
 // would lose what it cannot save when it closes them.
 func (b *broker) repair() {
 	problem := b.check()
-	if problem == "" || fulldisk.Check(b.storage.StoreDir, fulldisk.Room) != nil {
+	if problem == "" || disk.Check(b.storage.StoreDir, disk.Room) != nil {
 		return
 	}
 	b.log.Warn("the broker could not store a message, and opens its files again: " + problem)

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/system/socket"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // The server has no hook between the arrival of a message and its acknowledgement. So the broker accepts the clients

@@ -12,9 +12,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
+	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // The server deletes no message by itself, and refuses new ones at the stream's limit. This file decides when the broker

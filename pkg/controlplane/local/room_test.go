@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
+	"github.com/hyperdapr/dapr/pkg/protocol/retention"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/retention"
 )
 
 // The history of a topic is its events up to the first one that a subscriber has not acknowledged. Without subscribers,

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/local/internal/embeddedredis"
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/embeddedredis"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 

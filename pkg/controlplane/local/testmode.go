@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // testPlacementTimeout outlasts the stalls of a busy machine. A lease that ends would deactivate the actors of a test,

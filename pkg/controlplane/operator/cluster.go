@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )

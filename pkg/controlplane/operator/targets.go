@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 )
 
 // guardTargets appends the rule of capability.SubscriptionTargets to a Subscription that has a rule with a target, or

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
-	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/ring"
+	"github.com/hyperdapr/dapr/pkg/protocol/ring"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

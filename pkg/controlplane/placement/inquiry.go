@@ -7,7 +7,7 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 )
 
 // terms returns the terms of leases. A lease ends a fifth of hostTimeout before placement

@@ -8,7 +8,7 @@ import (
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 )
 
 // joinWithLease connects a host of ours.

@@ -4,7 +4,7 @@
 // the leader takes the sidecars of their app through a round of three orders: lock
 // (stop calling actors), update (the new tables) and unlock. The other sidecars of the
 // namespace get the same orders, but no round waits for them. Sidecars of ours get no lock,
-// only the changes of the tables, and a lease; see pkg/placementapi. The tables exist only
+// only the changes of the tables, and a lease; see pkg/protocol/placementapi. The tables exist only
 // in the leader's memory; a new leader waits for the reports of the sidecars and builds
 // them from these. Raft is used only to elect the leader.
 package placement
@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/security"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 // leaderPart is the part of the service's health that is ready when there is a leader.

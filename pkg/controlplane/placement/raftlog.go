@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
 )
 
 // diskPart is the part of the service's health that is not ready while the log waits for room.
@@ -32,8 +32,8 @@ func openLog(ctx context.Context, path string, health *service.Health, log *slog
 	}
 	s := &diskLog{untilRoom: func(write func() error) error {
 		defer health.Set(diskPart, "")
-		return fulldisk.Retry(ctx, write, func(err error) {
-			full := fulldisk.Error(path).Error()
+		return disk.Retry(ctx, write, func(err error) {
+			full := disk.Error(path).Error()
 			health.Set(diskPart, full)
 			log.Error("this replica is out of the election, because "+full, "error", err)
 		})
@@ -42,7 +42,7 @@ func openLog(ctx context.Context, path string, health *service.Health, log *slog
 		s.BoltStore, err = openLogFile(path)
 		return err
 	})
-	if fulldisk.Is(err) {
+	if disk.Is(err) {
 		return nil, nil, ctx.Err()
 	}
 	if err != nil {
@@ -58,7 +58,7 @@ func openLogFile(dir string) (*raftboltdb.BoltStore, error) {
 	file := filepath.Join(dir, "raft.db")
 	if _, err := os.Stat(file); err != nil {
 		// bbolt cannot open a new file that a full disk has cut short.
-		if err := fulldisk.Check(dir, fulldisk.Room); err != nil {
+		if err := disk.Check(dir, disk.Room); err != nil {
 			return nil, err
 		}
 	}
@@ -76,7 +76,7 @@ type diskLog struct {
 // SetUint64 implements raft.StableStore. Raft panics if it cannot store its term.
 func (s *diskLog) SetUint64(key []byte, value uint64) error {
 	err := s.untilRoom(func() error { return s.BoltStore.SetUint64(key, value) })
-	if fulldisk.Is(err) && string(key) == "CurrentTerm" {
+	if disk.Is(err) && string(key) == "CurrentTerm" {
 		return nil // the replica is stopping, and a vote in this term would still need a write
 	}
 	return err

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 
-	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 )
 
 // tables has the hosts of every actor type. Orders share it, so it is never changed.

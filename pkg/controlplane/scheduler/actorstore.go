@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // maxAcceptedStores is how many stores of an app with scopes are remembered.
@@ -26,7 +26,7 @@ type storeNote struct {
 	Left bool `json:"left,omitempty"`
 }
 
-func storeNoteKey(o statetransfer.Owner) schedulerapi.Key {
+func storeNoteKey(o stateapi.Owner) schedulerapi.Key {
 	return schedulerapi.Key{Namespace: o.Namespace, AppID: o.AppID, Name: "store-v1"}
 }
 
@@ -90,7 +90,7 @@ func (a appEntries) hasRemindersOf(matches func(typeOwner) bool) bool {
 	}
 }
 
-func (s *Scheduler) bindStore(ctx context.Context, call statetransfer.BindCall) (binding statetransfer.Binding, _ error) {
+func (s *Scheduler) bindStore(ctx context.Context, call stateapi.BindCall) (binding stateapi.Binding, _ error) {
 	a, err := s.entriesOf(ctx, call.Owner)
 	if err != nil {
 		return binding, err

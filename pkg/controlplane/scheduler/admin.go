@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Admin returns the calls that reach the jobs of all apps. Options.Authorize does not apply to them.

@@ -7,8 +7,8 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // briefList responds to a request with schedulerext.Brief for the reminders with a prefix. It decodes only those that

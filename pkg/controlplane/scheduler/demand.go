@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // scalersReturn is how long autoscalers have to query a new leader, which treats all apps as watched until then.

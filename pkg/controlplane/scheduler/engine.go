@@ -15,11 +15,11 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/third_party/forked/golang/btree"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
-	"github.com/hyperdapr/dapr/pkg/schedule"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/semaphores"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/system/semaphores"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 const (

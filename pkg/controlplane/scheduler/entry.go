@@ -4,8 +4,8 @@ import (
 	"container/heap"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // entryOverhead is about what an entry needs besides its key and definition.

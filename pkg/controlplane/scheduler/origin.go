@@ -8,13 +8,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 const (
-	// sinceNotes, followed by the prefix of an app's jobs, is the key of the note with statetransfer.Origin.Since. Each app
+	// sinceNotes, followed by the prefix of an app's jobs, is the key of the note with stateapi.Origin.Since. Each app
 	// has its own, because the deletion of its namespace loses its entries too.
 	sinceNotes = "since-v1/"
 	// importNote has the time of the last Admin.Import. recovery.RestoredNote would not do, because an outage changes it too.
@@ -48,10 +48,10 @@ func (e *engine) noteImport(ctx context.Context) error {
 }
 
 // origin serves schedulerext.EntriesOrigin. Sidecars keep the response in the actor store, and so notice a loss.
-func (s *Scheduler) origin(ctx context.Context, call statetransfer.OriginCall) (statetransfer.Origin, error) {
+func (s *Scheduler) origin(ctx context.Context, call stateapi.OriginCall) (stateapi.Origin, error) {
 	a, err := s.entriesOf(ctx, call.Owner)
 	if err != nil || a.engine.notes == nil {
-		return statetransfer.Origin{}, err
+		return stateapi.Origin{}, err
 	}
 	origin, err := a.engine.originOf(ctx, appKey{a.Namespace, a.AppID}, call.Used || a.hasIrreplaceable())
 	if err != nil {
@@ -70,7 +70,7 @@ func (a appEntries) hasIrreplaceable() bool {
 	return a.hasRemindersOf(func(t typeOwner) bool { return t.neutral == neutralDelayed || !reservedactor.Is(t.neutral) })
 }
 
-func (e *engine) originOf(ctx context.Context, app appKey, hasEntries bool) (origin statetransfer.Origin, err error) {
+func (e *engine) originOf(ctx context.Context, app appKey, hasEntries bool) (origin stateapi.Origin, err error) {
 	var times [5]time.Time
 	for i, key := range [...]string{sinceNotes + app.prefix(), recovery.LostWritesNote, recovery.LastUsedNote, importNote, recovery.ImportedNotes + app.prefix()} {
 		if times[i], err = e.readTime(ctx, key); err != nil {

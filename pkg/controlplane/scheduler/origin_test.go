@@ -8,18 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 	for _, key := range []schedulerapi.Key{job("report"), reminder("Cart", "1", "r"), reminder("dapr.internal.default.shop.delayed", "1", "r")} {
 		w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{recovery.RestoredNote: recovery.Now()}}})
-		origin := func(used bool) statetransfer.Origin {
-			o, err := tryEntries[statetransfer.Origin](w, schedulerext.EntriesOrigin, statetransfer.OriginCall{Owner: shopWith(""), Used: used})
+		origin := func(used bool) stateapi.Origin {
+			o, err := tryEntries[stateapi.Origin](w, schedulerext.EntriesOrigin, stateapi.OriginCall{Owner: shopWith(""), Used: used})
 			require.NoError(t, err)
 			return o
 		}
@@ -31,7 +31,7 @@ func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 		require.NotZero(t, first.Since)
 		require.Zero(t, first.Imported, "an outage is no import")
 
-		w.switched(statetransfer.BindCall{Owner: shopWith("aaaaaaaa"), Imported: true})
+		w.switched(stateapi.BindCall{Owner: shopWith("aaaaaaaa"), Imported: true})
 		require.NotZero(t, origin(true).Imported)
 		require.Equal(t, first.Since, origin(true).Since)
 
@@ -70,8 +70,8 @@ func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 			require.NoError(t, err)
 			var header jobexport.Header
 			require.NoError(t, json.NewDecoder(&file).Decode(&header))
-			call := statetransfer.ListCall{Owner: shopWith(""), EntriesQuery: statetransfer.EntriesQuery{Export: true}}
-			page, err := tryEntries[statetransfer.EntriesPage](w, schedulerext.EntriesList, call)
+			call := stateapi.ListCall{Owner: shopWith(""), EntriesQuery: stateapi.EntriesQuery{Export: true}}
+			page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, call)
 			require.NoError(t, err)
 			require.Equal(t, header.SchedulerID, page.SchedulerID)
 			return page.SchedulerID
@@ -85,7 +85,7 @@ func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 func TestTheOriginSaysThatTheDataMayBeABackupUntilAnImport(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{"last-used-v1": "2020-01-02T03:04:05Z"}}})
 	origin := func() string {
-		o, err := tryEntries[json.RawMessage](w, schedulerext.EntriesOrigin, statetransfer.OriginCall{Owner: shopWith("")})
+		o, err := tryEntries[json.RawMessage](w, schedulerext.EntriesOrigin, stateapi.OriginCall{Owner: shopWith("")})
 		require.NoError(t, err)
 		return string(o)
 	}

@@ -1,6 +1,6 @@
 package scheduler
 
-import "github.com/hyperdapr/dapr/pkg/schedulerapi"
+import "github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 
 // refundStart undoes countStart, for work that has not reached the app.
 func (e *engine) refundStart(app string, p schedulerapi.Permit) {

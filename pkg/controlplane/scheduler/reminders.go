@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // hostWait is how long a call waits for its app to become a host. After a sidecar has started, or the leader has

@@ -7,9 +7,9 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // A route takes the firings of one app's jobs, or of one actor type's reminders, to the streams that accept them.

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/utils/clock"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const (

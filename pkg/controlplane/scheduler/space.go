@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // A quota refuses new work. The reminders of workflows are for work that was accepted, so beyond the quota they have a

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
-	"github.com/hyperdapr/dapr/pkg/schedule"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 // Probe implements testapi.Prober.

@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // maxStoreName limits the ID and the scope of a store, in bytes.
@@ -35,11 +35,11 @@ func (s *Scheduler) RegisterEntries(server grpc.ServiceRegistrar) {
 
 // appEntries are the jobs and reminders as one app sees them with one actor store.
 type appEntries struct {
-	statetransfer.Owner
+	stateapi.Owner
 	engine *engine
 }
 
-func (s *Scheduler) entriesOf(ctx context.Context, o statetransfer.Owner) (appEntries, error) {
+func (s *Scheduler) entriesOf(ctx context.Context, o stateapi.Owner) (appEntries, error) {
 	if err := s.authorize(ctx, o.Namespace, o.AppID); err != nil {
 		return appEntries{}, err
 	}
@@ -55,7 +55,7 @@ func (s *Scheduler) entriesOf(ctx context.Context, o statetransfer.Owner) (appEn
 
 // typeOwner says whom the reminders of an actor type belong to.
 type typeOwner struct {
-	// neutral is the type as a statetransfer.Entry has it.
+	// neutral is the type as a stateapi.Entry has it.
 	neutral string
 	// appID is the app that has last hosted the type. It is empty if no app has since the scheduler's data was created.
 	appID string
@@ -102,10 +102,10 @@ func (a appEntries) selects(t typeOwner, job *entry) (selected bool, warning str
 	return false, ""
 }
 
-func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall) (statetransfer.EntriesPage, error) {
+func (s *Scheduler) listEntries(ctx context.Context, call stateapi.ListCall) (stateapi.EntriesPage, error) {
 	a, err := s.entriesOf(ctx, call.Owner)
 	if err != nil {
-		return statetransfer.EntriesPage{}, err
+		return stateapi.EntriesPage{}, err
 	}
 	page := a.list(call.After)
 	if call.After != "" {
@@ -136,9 +136,9 @@ func (a appEntries) prefixes() []string {
 	return []string{schedulerapi.Prefix(schedulerapi.Reminder, a.Namespace), appKey{a.Namespace, a.AppID}.prefix()}
 }
 
-func (a appEntries) list(after string) (page statetransfer.EntriesPage) {
+func (a appEntries) list(after string) (page stateapi.EntriesPage) {
 	warn := func(text string) {
-		if text != "" && len(page.Warnings) < statetransfer.MaxEntries && !slices.Contains(page.Warnings, text) {
+		if text != "" && len(page.Warnings) < stateapi.MaxEntries && !slices.Contains(page.Warnings, text) {
 			page.Warnings = append(page.Warnings, text)
 		}
 	}
@@ -166,7 +166,7 @@ func (a appEntries) list(after string) (page statetransfer.EntriesPage) {
 			page.Entries = append(page.Entries, r)
 			size += job.size()
 			// A page ends only with one of the app's own entries, so that Next reveals no key of another app.
-			if len(page.Entries) == statetransfer.MaxEntries || size >= statetransfer.MaxEntriesSize {
+			if len(page.Entries) == stateapi.MaxEntries || size >= stateapi.MaxEntriesSize {
 				page.Next = job.key
 				return page
 			}
@@ -175,7 +175,7 @@ func (a appEntries) list(after string) (page statetransfer.EntriesPage) {
 	return page
 }
 
-// bind turns the key of a statetransfer.Entry into one of this app and store.
+// bind turns the key of a stateapi.Entry into one of this app and store.
 func (a appEntries) bind(key schedulerapi.Key) (schedulerapi.Key, error) {
 	key.Namespace, key.AppID = a.Namespace, a.AppID
 	hasScope := key.ActorType != "" && key.ActorType != neutralDelayed
@@ -192,19 +192,19 @@ func (a appEntries) bind(key schedulerapi.Key) (schedulerapi.Key, error) {
 }
 
 // putEntries stores nothing if one of the entries is invalid. The namespace's quota applies, because any app can call it.
-func (s *Scheduler) putEntries(ctx context.Context, call statetransfer.PutCall) (result statetransfer.EntriesResult, _ error) {
+func (s *Scheduler) putEntries(ctx context.Context, call stateapi.PutCall) (result stateapi.EntriesResult, _ error) {
 	a, err := s.entriesOf(ctx, call.Owner)
 	if err != nil {
 		return result, err
 	}
-	if len(call.Entries) > statetransfer.MaxEntries {
-		return result, status.Errorf(codes.InvalidArgument, "one request can have at most %d entries", statetransfer.MaxEntries)
+	if len(call.Entries) > stateapi.MaxEntries {
+		return result, status.Errorf(codes.InvalidArgument, "one request can have at most %d entries", stateapi.MaxEntries)
 	}
 	now := a.engine.clock.Now()
 	replaces := call.Overwrite && !call.CompareOnly
 	var writes []*write
 	for _, r := range call.Entries {
-		name := statetransfer.DescribeEntry(r.Key)
+		name := stateapi.DescribeEntry(r.Key)
 		var job *entry
 		if r.Key, err = a.bind(r.Key); err == nil {
 			job, err = entryOf(r, now)

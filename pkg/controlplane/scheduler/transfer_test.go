@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // directConn calls a service without a network, so that it works in virtual time.
@@ -47,21 +47,21 @@ func tryEntries[Response any](w *world, m schedulerext.Method, req any) (Respons
 	return schedulerext.Call[Response](w.t.Context(), &conn, m, req)
 }
 
-func shopWith(storeID string) statetransfer.Owner {
-	return statetransfer.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: "default", AppID: "shop"}, StoreID: storeID}
+func shopWith(storeID string) stateapi.Owner {
+	return stateapi.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: "default", AppID: "shop"}, StoreID: storeID}
 }
 
-func scopedShop(storeID string) statetransfer.Owner {
+func scopedShop(storeID string) stateapi.Owner {
 	o := shopWith(storeID)
 	o.Scoped, o.Scope = true, schedulerext.StoreScope(storeID)
 	return o
 }
 
-func (w *world) export(o statetransfer.Owner) (entries []statetransfer.Entry, warnings string) {
-	for call := (statetransfer.ListCall{Owner: o}); ; {
-		page, err := tryEntries[statetransfer.EntriesPage](w, schedulerext.EntriesList, call)
+func (w *world) export(o stateapi.Owner) (entries []stateapi.Entry, warnings string) {
+	for call := (stateapi.ListCall{Owner: o}); ; {
+		page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, call)
 		require.NoError(w.t, err)
-		require.LessOrEqual(w.t, len(page.Entries), statetransfer.MaxEntries)
+		require.LessOrEqual(w.t, len(page.Entries), stateapi.MaxEntries)
 		entries = append(entries, page.Entries...)
 		warnings += strings.Join(page.Warnings, "\n")
 		if call.After = page.Next; call.After == "" {
@@ -70,18 +70,18 @@ func (w *world) export(o statetransfer.Owner) (entries []statetransfer.Entry, wa
 	}
 }
 
-func putOf(o statetransfer.Owner, entries ...statetransfer.Entry) statetransfer.PutCall {
-	return statetransfer.PutCall{Owner: o, EntriesBatch: statetransfer.EntriesBatch{Entries: entries}}
+func putOf(o stateapi.Owner, entries ...stateapi.Entry) stateapi.PutCall {
+	return stateapi.PutCall{Owner: o, EntriesBatch: stateapi.EntriesBatch{Entries: entries}}
 }
 
-func (w *world) put(call statetransfer.PutCall) statetransfer.EntriesResult {
-	result, err := tryEntries[statetransfer.EntriesResult](w, schedulerext.EntriesPut, call)
+func (w *world) put(call stateapi.PutCall) stateapi.EntriesResult {
+	result, err := tryEntries[stateapi.EntriesResult](w, schedulerext.EntriesPut, call)
 	require.NoError(w.t, err)
 	return result
 }
 
-func (w *world) switched(call statetransfer.BindCall) bool {
-	binding, err := tryEntries[statetransfer.Binding](w, schedulerext.EntriesBind, call)
+func (w *world) switched(call stateapi.BindCall) bool {
+	binding, err := tryEntries[stateapi.Binding](w, schedulerext.EntriesBind, call)
 	require.NoError(w.t, err)
 	return binding.Switched
 }
@@ -119,14 +119,14 @@ func TestAnExportHasTheEntriesOfOneAppAndStore(t *testing.T) {
 }
 
 func TestAnExportLearnsWhetherTheRemindersBelongToAnotherStore(t *testing.T) {
-	unknown := func(w *world, o statetransfer.Owner) bool {
-		page, err := tryEntries[statetransfer.EntriesPage](w, schedulerext.EntriesList, statetransfer.ListCall{Owner: o})
+	unknown := func(w *world, o stateapi.Owner) bool {
+		page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, stateapi.ListCall{Owner: o})
 		require.NoError(t, err)
 		return page.UnknownStore
 	}
 	w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{}}})
 	w.schedule(reminder("Inbox", "1", "r"), in("1h"))
-	w.switched(statetransfer.BindCall{Owner: shopWith("cccccccc")})
+	w.switched(stateapi.BindCall{Owner: shopWith("cccccccc")})
 	require.False(t, unknown(w, shopWith("cccccccc")))
 	require.True(t, unknown(w, shopWith("dddddddd")))
 }
@@ -143,20 +143,20 @@ func TestAnExportHasEachEntryOnce(t *testing.T) {
 
 func TestAnImportKeepsProgressAndCanBeRepeated(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
-	entry := statetransfer.Entry{
+	entry := stateapi.Entry{
 		Key: schedulerapi.Key{Name: "report"}, Begin: epoch.Add(-2 * time.Hour), Expiration: epoch.Add(9 * time.Hour), Count: 2, Next: epoch.Add(time.Minute),
 		Job: &pb.Job{Schedule: new("@every 1h"), Repeats: new(uint32(5)), FailurePolicy: constant(time.Minute, nil)},
 	}
 	schedulerext.SetWorkflow(entry.Job, "1 skip order")
 	check := putOf(shopWith(""), entry)
 	check.CompareOnly = true
-	require.Equal(t, statetransfer.EntriesResult{Missing: []string{`job "report"`}}, w.put(check))
-	require.Equal(t, statetransfer.EntriesResult{Written: 1}, w.put(putOf(shopWith(""), entry)))
+	require.Equal(t, stateapi.EntriesResult{Missing: []string{`job "report"`}}, w.put(check))
+	require.Equal(t, stateapi.EntriesResult{Written: 1}, w.put(putOf(shopWith(""), entry)))
 
 	earlier, other := entry, entry
 	earlier.Count = 1
 	other.Job = in("1h")
-	require.Equal(t, statetransfer.EntriesResult{Equal: 2, Differing: []string{`job "report"`}}, w.put(putOf(shopWith(""), entry, earlier, other)))
+	require.Equal(t, stateapi.EntriesResult{Equal: 2, Differing: []string{`job "report"`}}, w.put(putOf(shopWith(""), entry, earlier, other)))
 	stored, _ := w.export(shopWith(""))
 	require.True(t, proto.Equal(entry.Job, stored[0].Job))
 	stored[0].Job = entry.Job
@@ -183,8 +183,8 @@ func TestAnAppImportsOnlyItsOwnEntries(t *testing.T) {
 		_, err := tryEntries[any](w, m, foreign)
 		assertStatus(t, err, codes.PermissionDenied, "another certificate")
 	}
-	entry := func(key schedulerapi.Key) statetransfer.Entry { return statetransfer.Entry{Key: key, Job: in("2h")} }
-	for text, call := range map[string]statetransfer.PutCall{
+	entry := func(key schedulerapi.Key) stateapi.Entry { return stateapi.Entry{Key: key, Job: in("2h")} }
+	for text, call := range map[string]stateapi.PutCall{
 		"another app has registered it": putOf(shopWith(""), entry(reminder("Inbox", "1", "r"))),
 		"one of another app":            putOf(renamed, entry(reminder("dapr.internal.workflow", "1", "r"))),
 		`job "a/b": the name`:           putOf(shopWith(""), entry(job("valid")), entry(job("a/b"))),
@@ -198,7 +198,7 @@ func TestAnAppImportsOnlyItsOwnEntries(t *testing.T) {
 
 func TestASwitchOfTheStoreIsReportedUntilItIsSettled(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{}}})
-	on := func(storeID string) bool { return w.switched(statetransfer.BindCall{Owner: shopWith(storeID)}) }
+	on := func(storeID string) bool { return w.switched(stateapi.BindCall{Owner: shopWith(storeID)}) }
 	for _, key := range []schedulerapi.Key{job("report"), reminder("dapr.internal.default.shop.delayed", "1", "r"), byMail(reminder("Inbox", "1", "r"))} {
 		w.schedule(key, in("1h"))
 	}
@@ -211,13 +211,13 @@ func TestASwitchOfTheStoreIsReportedUntilItIsSettled(t *testing.T) {
 	require.True(t, on("c"))
 	require.NoError(t, w.delete(timer))
 	require.True(t, on("c"), "the timer has fired against the wrong store")
-	require.False(t, w.switched(statetransfer.BindCall{Owner: shopWith("c"), Accepted: true}))
+	require.False(t, w.switched(stateapi.BindCall{Owner: shopWith("c"), Accepted: true}))
 	require.False(t, on("c"))
 
 	w.schedule(timer, in("1h"))
-	require.True(t, w.switched(statetransfer.BindCall{Owner: scopedShop("dddddddd")}))
-	require.False(t, w.switched(statetransfer.BindCall{Owner: scopedShop("dddddddd"), Accepted: true}))
-	require.False(t, w.switched(statetransfer.BindCall{Owner: scopedShop("dddddddd")}))
+	require.True(t, w.switched(stateapi.BindCall{Owner: scopedShop("dddddddd")}))
+	require.False(t, w.switched(stateapi.BindCall{Owner: scopedShop("dddddddd"), Accepted: true}))
+	require.False(t, w.switched(stateapi.BindCall{Owner: scopedShop("dddddddd")}))
 }
 
 func TestAnImportWakesOnlyItsApp(t *testing.T) {
@@ -225,7 +225,7 @@ func TestAnImportWakesOnlyItsApp(t *testing.T) {
 		t.Helper()
 		w.Recovered(t.Context(), "default", "shop", created)
 		w.Recovered(t.Context(), "default", "mail", created)
-		w.switched(statetransfer.BindCall{Owner: shopWith("a"), Imported: true})
+		w.switched(stateapi.BindCall{Owner: shopWith("a"), Imported: true})
 		imported := time.Now()
 		require.True(t, w.state("shop").Active)
 		w.restartAfter(0)
@@ -237,9 +237,9 @@ func TestAnImportWakesOnlyItsApp(t *testing.T) {
 		require.Zero(t, w.state("shop"))
 
 		w.schedule(reminder("Cart", "1", "r"), in("1000h"))
-		require.True(t, w.switched(statetransfer.BindCall{Owner: shopWith("b")}))
+		require.True(t, w.switched(stateapi.BindCall{Owner: shopWith("b")}))
 		require.False(t, w.state("shop").Active)
-		require.False(t, w.switched(statetransfer.BindCall{Owner: shopWith("a")}))
+		require.False(t, w.switched(stateapi.BindCall{Owner: shopWith("a")}))
 		require.True(t, w.state("shop").Active, "a return to the former store recovers like an import")
 	})
 }

@@ -6,17 +6,17 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // deleteEntries deletes only entries that listEntries would return to the caller, and ignores all other keys.
-func (s *Scheduler) deleteEntries(ctx context.Context, call statetransfer.DeleteCall) (none struct{}, _ error) {
+func (s *Scheduler) deleteEntries(ctx context.Context, call stateapi.DeleteCall) (none struct{}, _ error) {
 	a, err := s.entriesOf(ctx, call.Owner)
 	if err != nil {
 		return none, err
 	}
-	if len(call.Keys) > statetransfer.MaxEntries {
-		return none, status.Errorf(codes.InvalidArgument, "one request can have at most %d entries", statetransfer.MaxEntries)
+	if len(call.Keys) > stateapi.MaxEntries {
+		return none, status.Errorf(codes.InvalidArgument, "one request can have at most %d entries", stateapi.MaxEntries)
 	}
 	var writes []*write
 	for _, neutral := range call.Keys {
@@ -25,7 +25,7 @@ func (s *Scheduler) deleteEntries(ctx context.Context, call statetransfer.Delete
 			err = key.Validate()
 		}
 		if err != nil {
-			return none, status.Errorf(codes.InvalidArgument, "%s: %v", statetransfer.DescribeEntry(neutral), err)
+			return none, status.Errorf(codes.InvalidArgument, "%s: %v", stateapi.DescribeEntry(neutral), err)
 		}
 		stored, own := a.engine.get(key.String())
 		if own && key.ActorType != "" {

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 func TestAnImportDeletesOnlyTheEntriesOfItsApp(t *testing.T) {
@@ -19,7 +19,7 @@ func TestAnImportDeletesOnlyTheEntriesOfItsApp(t *testing.T) {
 	}
 	w.schedule(job("kept"), in("1h"))
 	owner := shopWith("aaaaaaaa")
-	_, err := tryEntries[struct{}](w, schedulerext.EntriesDelete, statetransfer.DeleteCall{Owner: owner, Keys: doomed})
+	_, err := tryEntries[struct{}](w, schedulerext.EntriesDelete, stateapi.DeleteCall{Owner: owner, Keys: doomed})
 	require.NoError(t, err)
 	own, _ := w.export(owner)
 	require.Len(t, own, 1)

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // fileStore stores the key material as files in a directory.

@@ -10,7 +10,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )

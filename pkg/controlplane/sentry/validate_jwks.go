@@ -26,12 +26,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/security"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // clockTolerance is the accepted difference between the clocks of the token's issuer and sentry.

@@ -16,8 +16,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 

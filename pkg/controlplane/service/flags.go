@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/telemetry/logoutput"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // UsageError reports an invalid command line. The process exits with code 2.

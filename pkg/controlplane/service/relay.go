@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/relay"
+	"github.com/hyperdapr/dapr/pkg/network/relay"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 )
 

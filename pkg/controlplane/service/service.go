@@ -36,10 +36,10 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/version"
 )
 
 // LookupEnv reads one environment variable, as os.LookupEnv does.

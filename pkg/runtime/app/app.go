@@ -20,12 +20,12 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/nearest"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/workload"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // Protocol is the protocol of the app's port.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
 )
 
 // rejectedWithin is how soon a call must fail for a protocol mismatch to be the cause. During a longer call, another

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+	"github.com/hyperdapr/dapr/pkg/network/idleconn"
+	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
 )
 
 // client calls an app that speaks HTTP/1.1 without TLS. The goroutine of the caller itself

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
-	"github.com/hyperdapr/dapr/pkg/system/socket"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
+	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
 )
 
 const (

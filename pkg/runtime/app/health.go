@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 )
 
 // HealthOptions configures the health checks of the app. The zero value has the

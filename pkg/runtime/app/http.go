@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+	"github.com/hyperdapr/dapr/pkg/network/idleconn"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 // tokenHeader is the header for Options.Token.

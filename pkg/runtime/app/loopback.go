@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
 )
 
 // hangTime is how long a connection to 127.0.0.1 may take before the sidecar looks for the reason.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/procfs"
+	"github.com/hyperdapr/dapr/pkg/system/procfs"
 )
 
 // closedPortsHang reports whether this system leaves a connection to a closed port of 127.0.0.1 unanswered.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
 )
 
 func TestAConnectionToLoopbackHangs(t *testing.T) {

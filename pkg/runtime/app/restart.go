@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // RestartCheck says how a channel looks for restarts of an HTTP app that gets no calls. A gRPC app needs no check,

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 // Upgrades returns the protocols in the values of the header Upgrade that can pass through sidecars, as

@@ -13,9 +13,9 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
+	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

@@ -3,7 +3,7 @@ package component
 import (
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 

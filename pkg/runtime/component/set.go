@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
+	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
+	"github.com/hyperdapr/dapr/pkg/runtime/svid"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 // Kind tells a Set how to open the components of a building block.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // fileSettings can be the path of a text file that a driver of the component library reads while it opens.

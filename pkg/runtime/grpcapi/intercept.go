@@ -15,12 +15,12 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory/budget"
 )
 
 // tokenKey is the metadata key of the API token.

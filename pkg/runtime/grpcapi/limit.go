@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/quantity"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // explainedFactor is how many times larger than the limit a message may be and still get the error of

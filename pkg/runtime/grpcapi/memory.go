@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/grpcmessage"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi/grpcmessage"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory/budget"
 )
 
 // streamWindowFor returns the window of a stream for a memory limit, which may be 0. Each request that waits for memory

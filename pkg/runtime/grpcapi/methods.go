@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 )
 
 // Methods are the methods of the Dapr service that one building block

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/proto119"
 )
 
 // reflectionServices have the same messages on the wire, so one handler serves both.

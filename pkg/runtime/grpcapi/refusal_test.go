@@ -21,13 +21,13 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/spantest"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing/spantest"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // refusing has handlers whose result depends on the key.

@@ -17,15 +17,15 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/system/socket"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

@@ -26,11 +26,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

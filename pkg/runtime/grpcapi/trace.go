@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 

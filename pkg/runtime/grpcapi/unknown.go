@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/proto119"
 )
 
 // unknownField is the number of a request's field.

@@ -6,11 +6,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
+	"github.com/hyperdapr/dapr/pkg/runtime/urlquery"
 )
 
 // api holds the routes and the middleware for one version of the settings. It

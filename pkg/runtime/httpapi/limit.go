@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/quantity"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // The rest of a body that is too large is discarded up to maxDiscarded bytes, for discardTimeout.

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 // pacedKey is the context key for the name of the requests whose large bodies wait for memory in one line.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/relabel"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
 )
 
 // invokeGroup is the API group of service invocation.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/crosssite"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
+	"github.com/hyperdapr/dapr/pkg/network/crosssite"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // tokenHeader is the header of the API token, in canonical form.

@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
+	"github.com/hyperdapr/dapr/pkg/runtime/urlquery"
 )
 
 // Param returns a path parameter, unescaped ("+" stays a plus). It

@@ -9,8 +9,8 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 

@@ -15,13 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/spantest"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing/spantest"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/relabel"
+	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
 )
 
 // maxSeries limits the number of label sets of a metric, because callers choose the paths.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // Faults is Inject for a test mode, which may be nil.

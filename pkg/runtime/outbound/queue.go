@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 

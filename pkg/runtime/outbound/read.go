@@ -3,8 +3,8 @@ package outbound
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 // Read is Call for an operation without side effects whose result goes to the app, and can be large. size returns its

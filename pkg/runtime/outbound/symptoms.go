@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 

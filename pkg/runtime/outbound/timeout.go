@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/schedule"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 // componentTimeout is how long a component has for one operation, unless it sets a timeout.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/network/idleconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -19,12 +19,12 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
-	"github.com/hyperdapr/dapr/pkg/runtime/peer/internal/replicas"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 

@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
+	"github.com/hyperdapr/dapr/pkg/network/idleconn"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
-	"github.com/hyperdapr/dapr/pkg/runtime/peer/internal/replicas"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 )
 
 // idleAfter is how long an unused connection stays open, and idleCheck is how often that is checked.

@@ -7,8 +7,8 @@ import (
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
 )
 
 // LeftOut returns the types of SetTypes that placement has given to other replicas, because this sidecar is cut off.

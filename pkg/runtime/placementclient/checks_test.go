@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
-	"github.com/hyperdapr/dapr/pkg/placementapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
 )
 
 // fixedPlacement sends one table, and collects findings.

@@ -2,7 +2,7 @@
 // that the sidecar hosts, and says which host an actor lives on.
 //
 // With our placement it holds a lease, so that it stops serving before its actors are given
-// away, also if the process is paused or cut off; see pkg/placementapi. With Dapr's
+// away, also if the process is paused or cut off; see pkg/protocol/placementapi. With Dapr's
 // placement it serves for as long as its stream is open.
 package placementclient
 
@@ -20,9 +20,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 var (

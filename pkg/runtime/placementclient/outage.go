@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // storeProbePause is the time between two probes of the store during an outage.

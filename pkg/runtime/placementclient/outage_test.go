@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
-	"github.com/hyperdapr/dapr/pkg/placementapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
 )
 
 func TestAnOutageCutsOffOnlyAReplicaThatHasLostMore(t *testing.T) {

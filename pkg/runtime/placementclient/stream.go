@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
-	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 
-	"github.com/hyperdapr/dapr/pkg/placementapi"
-	"github.com/hyperdapr/dapr/pkg/ring"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/ring"
 )
 
 // maxReplication limits the positions of a host on a ring.

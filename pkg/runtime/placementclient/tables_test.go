@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/ring"
+	"github.com/hyperdapr/dapr/pkg/protocol/ring"
 )
 
 // order has the app ids by address for one actor type.

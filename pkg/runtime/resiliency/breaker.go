@@ -12,9 +12,9 @@ import (
 	"cel.dev/cel-go/cel"
 	"github.com/sony/gobreaker/v2"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
+	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
 
 // Breaker stops the calls of a target that keeps failing. After a pause it lets some calls

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sony/gobreaker/v2"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
 
 // methodBreakers is how many methods of an app have their own circuit breaker, unless the target says otherwise.

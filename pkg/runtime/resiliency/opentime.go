@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // openTime keeps a circuit breaker open by the clock of a test run. The library knows only the real clock, so its own

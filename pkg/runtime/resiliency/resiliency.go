@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // Policy says when to retry a failed call. The zero value never retries.

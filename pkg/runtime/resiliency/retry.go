@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // The pauses of a retry policy that does not say others.

@@ -12,14 +12,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/svid"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // Rules are the policies that the user has declared in resources of the kind Resiliency. They

@@ -3,8 +3,8 @@ package resiliency
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 var _ testhooks.Drainer = (*Rules)(nil)

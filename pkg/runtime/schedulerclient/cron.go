@@ -1,6 +1,6 @@
 package schedulerclient
 
-import "github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+import "github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 
 // HandleCrons sets the handler for the firings of all cron bindings, and tells the scheduler which of them the sidecar
 // reads. The firings arrive only while ReceiveJobs runs. The client keeps the map.

@@ -5,7 +5,7 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 )
 
 // maxDelayed is how many delayed events the replicas of an app publish at the same time. The others wait in the

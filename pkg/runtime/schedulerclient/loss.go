@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 const (

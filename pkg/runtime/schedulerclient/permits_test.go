@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 func TestPermitIsNamedToTheNextLeader(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/baggage"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 )
 
 // The limits of W3C Baggage.

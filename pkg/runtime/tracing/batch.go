@@ -9,7 +9,7 @@ import (
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 )
 
 // ASP.NET Core without OpenTelemetry marks all its calls as not sampled. The local trace store gets their spans anyway.

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 

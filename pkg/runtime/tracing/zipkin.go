@@ -17,7 +17,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // zipkinExporter sends spans in Zipkin's format. OpenTelemetry's exporter for Zipkin is deprecated,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 // Adopt replaces the bundle old by given. Like Rotate it keeps the old roots,

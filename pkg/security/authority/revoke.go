@@ -9,7 +9,7 @@ import (
 
 	"github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 // Revoke makes the roots of old expire at the given time in its successor b. They still verify what was signed earlier.

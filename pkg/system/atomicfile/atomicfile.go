@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // WriteFile replaces the file at path. When it returns, the new file survives a power

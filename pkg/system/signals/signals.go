@@ -9,7 +9,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // ErrForced is the cause of Forced after a second signal.

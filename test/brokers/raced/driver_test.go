@@ -12,7 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

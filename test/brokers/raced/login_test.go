@@ -22,8 +22,8 @@ import (
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/mqtt"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 	"github.com/hyperdapr/dapr/test/helpers/servers"

@@ -10,7 +10,7 @@ import (
 	client "github.com/eclipse/paho.mqtt.golang"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 

@@ -3,7 +3,7 @@ package raced
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 

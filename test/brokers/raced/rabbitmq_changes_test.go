@@ -12,7 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 	"github.com/hyperdapr/dapr/test/helpers/servers"

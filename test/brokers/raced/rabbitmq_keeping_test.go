@@ -8,7 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 )
 
 // openWithDefaults opens a component that has only its address and its consumerID.

@@ -5,18 +5,18 @@ package raced
 import (
 	"testing"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/drivers"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/mqtt"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/components"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestMain(m *testing.M) {
-	pubsub.Drivers.Register("pubsub.mqtt3", components.Library(mqtt.New))
-	pubsub.Drivers.Register("pubsub.rabbitmq", components.Library(rabbitmq.New))
+	pubsub.Drivers.Register("pubsub.mqtt3", drivers.Library(mqtt.New))
+	pubsub.Drivers.Register("pubsub.rabbitmq", drivers.Library(rabbitmq.New))
 	m.Run()
 }
 

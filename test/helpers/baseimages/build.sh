@@ -8,7 +8,7 @@ cd "$here/../../.."
 . .ci/cache.sh
 umask 022
 
-templates=pkg/cli/internal/starter/_templates
+templates=pkg/cli/starter/_templates
 # The variables of every image. An image's function adds to them.
 variables=(PATH=/usr/local/go/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin)
 # More fields of the image's configuration, in JSON, each with a final comma.

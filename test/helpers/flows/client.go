@@ -15,8 +15,8 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // callTimeout limits each request.

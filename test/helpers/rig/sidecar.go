@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
 // Given configures a sidecar. The zero value has no app, no resources, and a home directory of its own.

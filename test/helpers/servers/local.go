@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 )
 
 // ReserveLocalPorts makes the local service of the directory use ports of FreePort for its broker and its authority. Call

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
 )
 
 // FreePort returns a TCP port of 127.0.0.1 that nobody uses. No other test gets this port until

@@ -8,22 +8,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/drivers"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/etcd"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/mysql"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql/former/postgresql"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/components"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/etcd"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/mysql"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/postgresql"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 func TestMain(m *testing.M) {
-	state.Drivers.Register("state.etcd", components.Library(etcd.NewV1))
-	state.Drivers.Register("state.etcd", components.Library(etcd.NewV2), "v2")
-	state.Drivers.Register("state.mysql", components.Library(mysql.New))
-	state.Drivers.Register("state.postgresql", components.Library(postgresql.NewV1))
-	state.Drivers.Register("state.postgresql", components.Library(postgresql.NewV2), "v2")
+	state.Drivers.Register("state.etcd", drivers.Library(etcd.NewV1))
+	state.Drivers.Register("state.etcd", drivers.Library(etcd.NewV2), "v2")
+	state.Drivers.Register("state.mysql", drivers.Library(mysql.New))
+	state.Drivers.Register("state.postgresql", drivers.Library(postgresql.NewV1))
+	state.Drivers.Register("state.postgresql", drivers.Library(postgresql.NewV2), "v2")
 	state.Drivers.ObeyContext("state.etcd", "state.mysql", "state.postgresql")
 	m.Run()
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 )
 
 // testChangesBetweenPages lets each instance continue as new, and change its status, after each page of a list.

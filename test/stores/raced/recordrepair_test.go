@@ -9,8 +9,8 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 )
 
 // busy is the first commit of an instance that works and expires.

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubetest"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/dashboard"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/kubetest"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
 )
 
 // startKept starts a sidecar without an app for each app that has run and does not run: only a sidecar can read

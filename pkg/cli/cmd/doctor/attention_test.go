@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
 func TestTheVerdictWaitsForASelfHostedApp(t *testing.T) {

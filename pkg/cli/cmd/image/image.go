@@ -18,10 +18,10 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagecopy"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
-	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
 type imageOptions struct {

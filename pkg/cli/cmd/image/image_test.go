@@ -20,10 +20,10 @@ import (
 
 	"github.com/hyperdapr/dapr/embed/embedtest"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagecopy"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 )
 
 // carried is a payload with programs that look like ones for Linux.

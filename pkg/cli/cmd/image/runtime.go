@@ -6,7 +6,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
+	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 )
 
 // Runtime gives other commands the image that "dapr image" has without --from and --bin-dir.

@@ -7,12 +7,12 @@ import (
 	"os"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/transferio"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/clusterbackup"
 )
 
 const backupFlag = "from-backup"

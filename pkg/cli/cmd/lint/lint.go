@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/lintvalues"
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/lint/lintvalues"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 type lintOptions struct {

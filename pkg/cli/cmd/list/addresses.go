@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 )
 
 // healthTimeout limits the health checks of the sidecars at given addresses.

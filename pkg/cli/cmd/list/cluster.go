@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 // clusterApp is an app in a cluster as the command prints it.

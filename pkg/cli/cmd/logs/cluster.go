@@ -4,9 +4,9 @@ import (
 	"context"
 	"io"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
 
 func clusterRun(ctx context.Context, opts *logsOptions) error {

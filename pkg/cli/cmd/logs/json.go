@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
 
 // longestLine is the length in bytes from which a line of a pod is split, as those on this machine are.

@@ -6,8 +6,8 @@ import (
 	"io"
 	"math"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
 
 // allSources is the default of --source.

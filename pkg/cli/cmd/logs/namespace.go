@@ -3,11 +3,11 @@ package logs
 import (
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
-	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
 // namespaceOfApp returns the namespace whose logs of one app are meant on this machine. Outside a project, an app that

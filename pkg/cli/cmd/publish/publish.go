@@ -12,15 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // NewCmdPublish returns the command "dapr publish".

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // This file gives all commands the same forms, beside those that they have for existing scripts.

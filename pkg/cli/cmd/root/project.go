@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
 )
 
 // followProject sets --namespace, unless it is typed, to that of the project in the working directory. Elsewhere it

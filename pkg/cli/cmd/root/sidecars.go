@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 )
 
 // sidecarsVariable sets --sidecars.

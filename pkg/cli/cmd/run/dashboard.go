@@ -5,11 +5,11 @@ import (
 	"context"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
 )
 
 const dashboardFlag = "dashboard"

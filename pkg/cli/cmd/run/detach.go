@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 )
 
 // backgroundFlag is a hidden flag. It tells "dapr run" that "dapr run --detach" has started it and

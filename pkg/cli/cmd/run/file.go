@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/digest"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/digest"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
 // readRunFile reads the run file and prints its warnings, which may also explain an error. The result has only the

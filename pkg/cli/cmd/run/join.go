@@ -10,14 +10,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/client/joinpods"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/join/cluster"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 // joinOptions are the flags of "dapr run --join".
@@ -137,7 +137,7 @@ func joinRun(ctx context.Context, opts *runOptions) error {
 	if o.AppPort > 0 || o.FreeAppPort {
 		protocol = o.AppProtocol
 	}
-	target := cluster.New(client, cluster.Options{
+	target := joinpods.New(client, joinpods.Options{
 		Namespace: opts.join.namespace, AppID: o.AppID, AppProtocol: protocol, Config: opts.join.config, NewApp: opts.join.newApp,
 		ServiceAccount: opts.join.serviceAccount, APIToken: process.Lookup(o.Env, "DAPR_API_TOKEN"), Notify: func(text string) { opts.Status.Info("%s", text) },
 	})

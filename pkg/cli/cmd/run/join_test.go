@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 // parse returns the options of a command line, with the flags that the variables set.

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 )
 
 // isolate puts the apps of an isolated run file into their project's namespace.

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/digest"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/system/pathflag"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/digest"
+	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
 )
 
 type runOptions struct {

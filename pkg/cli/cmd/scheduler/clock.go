@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 )
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 func newCmdDelete(opts *options) *cobra.Command {

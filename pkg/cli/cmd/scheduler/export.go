@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/backup/formerbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
-	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // maxNamed is how many jobs a question names.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 func newCmdList(opts *options) *cobra.Command {

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/transferpod"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/transferpod"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 )
 
 // clusterSite returns the app that the flags choose in the current cluster.
-func (opts *transferOptions) clusterSite(ctx context.Context) (statemove.Site, error) {
+func (opts *transferOptions) clusterSite(ctx context.Context) (appstate.Site, error) {
 	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return nil, err

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/transferio"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 func newCmdImport(parent *options) *cobra.Command {
@@ -72,7 +72,7 @@ func (opts *transferOptions) importFrom(cmd *cobra.Command, in io.Reader) error 
 		defer func() { stop = transferio.ShowProgress(opts.Factory, o.Progress.String) }()
 		return opts.confirm(ctx, loss)
 	}
-	result, err := statemove.Import(cmd.Context(), site, in, o)
+	result, err := appstate.Import(cmd.Context(), site, in, o)
 	stop()
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (opts *transferOptions) confirm(ctx context.Context, loss string) error {
 }
 
 // report prints the result. It calls the state verified only if nothing is known to be skipped, torn, misplaced or left over.
-func (opts *transferOptions) report(r *statemove.Result) error {
+func (opts *transferOptions) report(r *appstate.Result) error {
 	opts.describe(r.Summary)
 	warn := opts.printer(cmdutil.Warning)
 	if r.Reformatted > 0 {

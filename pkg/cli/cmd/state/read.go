@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/states"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/states"
-	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // defaultLimit is the number of keys in a page.

@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/project"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/system/pathflag"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
 )
 
 // transferOptions are the flags of export and import.
@@ -29,7 +29,7 @@ type transferOptions struct {
 	force  bool
 	live   bool // only an export has it
 	// importing has the flags that only an import has.
-	importing statemove.ImportOptions
+	importing appstate.ImportOptions
 	yes       bool
 
 	// These flags describe a self-hosted app.
@@ -37,7 +37,7 @@ type transferOptions struct {
 	resourcesPaths             []string
 	localRedis                 bool
 	// machine is nil for an app in a cluster.
-	machine *statemove.Machine
+	machine *appstate.Machine
 }
 
 const schedulerFlag = "scheduler-host-address"
@@ -58,10 +58,10 @@ func (opts *transferOptions) addFlags(cmd *cobra.Command) {
 }
 
 // site returns the place of the app that the flags choose, and the options for a transfer there.
-func (opts *transferOptions) site(cmd *cobra.Command) (site statemove.Site, o statemove.Options, err error) {
-	o = statemove.Options{
+func (opts *transferOptions) site(cmd *cobra.Command) (site appstate.Site, o appstate.Options, err error) {
+	o = appstate.Options{
 		AppID: opts.scope.AppID, Namespace: opts.scope.Namespace, Stores: opts.stores, Force: opts.force,
-		Progress: new(statemove.Progress), Warn: opts.printer(cmdutil.Warning),
+		Progress: new(appstate.Progress), Warn: opts.printer(cmdutil.Warning),
 	}
 	if o.AppID == "" {
 		return nil, o, cmdutil.FlagErrorf("--app-id is required, because the app need not run during the %s", cmd.Name())
@@ -82,7 +82,7 @@ func (opts *transferOptions) site(cmd *cobra.Command) (site statemove.Site, o st
 	if namespace := cmdutil.MachineNamespace(cmd); namespace.Only {
 		run.Env = withNamespace(run.Env, namespace.Name)
 	}
-	if opts.machine, err = statemove.NewMachine(cmd.Context(), run, o.Warn); err != nil {
+	if opts.machine, err = appstate.NewMachine(cmd.Context(), run, o.Warn); err != nil {
 		return nil, o, err
 	}
 	o.Namespace = opts.machine.Namespace()

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/transferio"
+	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 const aboutStoppedApp = `Stop the app first. The command starts a sidecar of its own: self-hosted with the
@@ -60,15 +60,15 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	export := statemove.ExportOptions{Options: o, Live: opts.live}
+	export := appstate.ExportOptions{Options: o, Live: opts.live}
 	if opts.path != transferio.Standard {
 		export.Replaces = opts.path
 	}
-	var summary statemove.Summary
+	var summary appstate.Summary
 	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
 		stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
 		defer stop()
-		summary, err = statemove.Export(cmd.Context(), site, w, opts.Now(), export)
+		summary, err = appstate.Export(cmd.Context(), site, w, opts.Now(), export)
 		return err
 	})
 	if err != nil {
@@ -84,7 +84,7 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 }
 
 // describe prints where the state is and how much of it, so that a wrong store gets noticed.
-func (opts *transferOptions) describe(summary statemove.Summary) {
+func (opts *transferOptions) describe(summary appstate.Summary) {
 	info := opts.printer(cmdutil.Info)
 	for _, store := range summary.Stores {
 		where := "namespace " + summary.Namespace

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/joinpods"
+	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/join/cluster"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 func (opts *stopOptions) checkSession() error {
@@ -40,7 +40,7 @@ func endSession(ctx context.Context, opts *stopOptions) error {
 	}
 	pods = slices.DeleteFunc(pods, func(pod kubernetes.App) bool { return len(opts.appIDs) > 0 && !slices.Contains(opts.appIDs, pod.ID) })
 	account, host := join.User(opts.Env.Get)
-	had, err := cluster.End(ctx, client, pods, opts.Env.Get("DAPR_API_TOKEN"), opts.session, account+"@"+host)
+	had, err := joinpods.End(ctx, client, pods, opts.Env.Get("DAPR_API_TOKEN"), opts.session, account+"@"+host)
 	for i, pod := range pods {
 		if !had[i] || slices.Contains(opts.stopped, pod.ID) {
 			continue

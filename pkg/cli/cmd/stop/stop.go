@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
 
 type stopOptions struct {

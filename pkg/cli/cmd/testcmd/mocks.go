@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
 )
 
 func newCmdMock(f *cmdutil.Factory) *cobra.Command {

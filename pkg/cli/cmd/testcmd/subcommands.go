@@ -16,11 +16,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testops"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testops"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // subcommands returns the commands for shell scripts. Each calls one route of the test run around it.

@@ -19,11 +19,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/procinfo"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/shellenv"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/shellenv"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process/procinfo"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // readyMark begins the last line that the process of an environment writes for "dapr test up": the JSON of its

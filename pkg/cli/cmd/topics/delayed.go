@@ -9,14 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
+	"github.com/hyperdapr/dapr/pkg/cli/client/delayedevents"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
-	"github.com/hyperdapr/dapr/pkg/cli/topics"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/topicapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 func newCmdDelayed(opts *options) *cobra.Command {

@@ -9,16 +9,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/actors"
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
+	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/delayedevents"
+	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
-	"github.com/hyperdapr/dapr/pkg/cli/topics"
-	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/topicapi"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 type options struct {

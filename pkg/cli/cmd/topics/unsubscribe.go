@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/topics"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/topicapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 func newCmdUnsubscribe(opts *options) *cobra.Command {

@@ -3,8 +3,8 @@ package trace
 import (
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // longestTurn is the number of characters of a message that the tree shows.

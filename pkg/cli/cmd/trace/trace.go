@@ -13,16 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
-	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 type traceOptions struct {

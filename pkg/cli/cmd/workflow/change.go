@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/printable"
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // changer is what the commands that change instances share: ids or filters, --dry-run and progress.

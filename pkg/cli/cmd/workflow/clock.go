@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 )
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".

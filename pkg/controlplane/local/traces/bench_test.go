@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // BenchmarkReceive stores a sidecar's request with the spans of 32 workflows. A full store also deletes as many.

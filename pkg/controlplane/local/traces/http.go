@@ -21,9 +21,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // maxBody is the size limit of a request with spans, in bytes, without compression.
@@ -181,7 +181,7 @@ func (s *Store) receive(decode func(body []byte, isJSON bool) ([]zipkin.Span, er
 			}
 		}
 		switch {
-		case fulldisk.Is(err):
+		case disk.Is(err):
 			http.Error(w, err.Error(), http.StatusInsufficientStorage)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusBadRequest)

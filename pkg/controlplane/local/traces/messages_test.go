@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 func TestAnAnswerHasTheLatestMessages(t *testing.T) {

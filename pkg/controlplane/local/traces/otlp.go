@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // exports is the gRPC service of an OpenTelemetry collector.
@@ -28,7 +28,7 @@ type exports struct {
 // Export implements the service.
 func (e *exports) Export(ctx context.Context, req *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	switch err := e.store.Add(ctx, fromOTLP(req, hex.EncodeToString)); {
-	case fulldisk.Is(err):
+	case disk.Is(err):
 		return nil, status.Error(codes.ResourceExhausted, err.Error())
 	case err != nil:
 		return nil, status.Error(codes.InvalidArgument, err.Error())

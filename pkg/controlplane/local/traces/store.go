@@ -18,11 +18,11 @@ import (
 
 	"modernc.org/sqlite"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 const (
@@ -101,7 +101,7 @@ func (s *Store) Add(ctx context.Context, spans []zipkin.Span) error {
 	}
 	err := s.add(ctx, spans)
 	if _, ok := errors.AsType[*sqlite.Error](err); ok {
-		return fulldisk.Explain(s.dir, err)
+		return disk.Explain(s.dir, err)
 	}
 	return err
 }

@@ -24,7 +24,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
-	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 func open(t *testing.T) *traces.Store {

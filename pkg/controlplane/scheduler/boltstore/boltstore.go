@@ -16,11 +16,11 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/boltfile"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
 )
 
 const (
@@ -147,7 +147,7 @@ func (s *Store) Load(_ context.Context, visit func(key, value []byte) error) err
 func (s *Store) Apply(_ context.Context, changes []scheduler.Change) error {
 	err := s.update(changes)
 	adds := slices.ContainsFunc(changes, func(c scheduler.Change) bool { return c.Value != nil })
-	if fulldisk.Is(err) && !adds && os.Remove(s.reservePath()) == nil {
+	if disk.Is(err) && !adds && os.Remove(s.reservePath()) == nil {
 		s.hasReserve = false
 		err = s.update(changes)
 	}
@@ -188,7 +188,7 @@ func (s *Store) explain(err error) error {
 	switch {
 	case err == nil, fileguard.IsLost(err):
 		return err
-	case fulldisk.Is(err):
+	case disk.Is(err):
 		return fmt.Errorf("%w: there is no room for %s; free some space on that disk, or delete jobs", scheduler.ErrFull, s.path)
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("the file of the jobs, %s, is open in another process; stop that one", s.path)

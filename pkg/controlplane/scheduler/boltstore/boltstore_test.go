@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 func opener(t *testing.T, dir string) func() scheduler.Store {

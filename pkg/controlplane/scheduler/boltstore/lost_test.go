@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
+	"github.com/hyperdapr/dapr/pkg/system/guardtest"
 )
 
 func TestLostFiles(t *testing.T) {

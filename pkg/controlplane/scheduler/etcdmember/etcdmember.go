@@ -28,13 +28,13 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
-	"github.com/hyperdapr/dapr/pkg/system/diskspace"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/system/disk/diskspace"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 const (
@@ -149,7 +149,7 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 	}
 	c.began = time.Now()
 	c.stopping = ctx.Done()
-	if err := c.makeDataDir(); err != nil && !fulldisk.Is(err) {
+	if err := c.makeDataDir(); err != nil && !disk.Is(err) {
 		return fmt.Errorf("--etcd-data-dir %q must be a directory that this user can write: %w", c.Folder, err)
 	}
 	c.measureDisk()

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
 )
 
 // Other files can fill the disk although the member has stopped growing, and etcd cannot go on after a failed write.
@@ -30,7 +30,7 @@ func (c *Config) databaseFile() string { return filepath.Join(c.dataDir(), "memb
 
 // awaitRoom returns false if ctx ends before the disk has room for a start of etcd.
 func (c *Config) awaitRoom(ctx context.Context) bool {
-	return fulldisk.Retry(ctx, c.checkRoom, func(err error) {
+	return disk.Retry(ctx, c.checkRoom, func(err error) {
 		c.Log.Error("This scheduler waits until its disk has room", "error", err)
 		c.Wait(err)
 	}) == nil
@@ -46,8 +46,8 @@ func (c *Config) checkRoom() error {
 			needed = max(needed-info.Size(), startRoom)
 		}
 	}
-	if fulldisk.Is(os.MkdirAll(c.dataDir(), 0o700)) || fulldisk.Check(c.dataDir(), uint64(needed)) != nil {
-		return fmt.Errorf("%w, or enlarge the volume of --etcd-data-dir: etcd needs %d MiB to start", fulldisk.Error(c.dataDir()), needed>>20+1)
+	if disk.Is(os.MkdirAll(c.dataDir(), 0o700)) || disk.Check(c.dataDir(), uint64(needed)) != nil {
+		return fmt.Errorf("%w, or enlarge the volume of --etcd-data-dir: etcd needs %d MiB to start", disk.Error(c.dataDir()), needed>>20+1)
 	}
 	return nil
 }
@@ -68,10 +68,10 @@ func (m *Member) allocateAhead() {
 
 // restartIfFull returns only if the cause is not a full disk, or if the process is stopping or cannot restart.
 func (c *Config) restartIfFull(cause error) {
-	if !fulldisk.Is(cause) || c.Restart == nil {
+	if !disk.Is(cause) || c.Restart == nil {
 		return
 	}
-	c.Log.Error("etcd cannot write, because "+fulldisk.Error(c.dataDir()).Error(), "error", cause)
+	c.Log.Error("etcd cannot write, because "+disk.Error(c.dataDir()).Error(), "error", cause)
 	time.Sleep(time.Until(c.began.Add(shortestLife)))
 	select {
 	case <-c.stopping:

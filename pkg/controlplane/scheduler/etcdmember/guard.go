@@ -6,7 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/fileguard"
 )
 
 // guardFiles watches what etcd needs for its next start. The member must have started.

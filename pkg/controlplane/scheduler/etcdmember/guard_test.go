@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
+	"github.com/hyperdapr/dapr/pkg/system/guardtest"
 )
 
 func soleMember(dir string) etcdmember.Config {

@@ -15,8 +15,8 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // A member without data sends its Peer to the others. One that runs adds it to the cluster, and responds with all

@@ -16,8 +16,8 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // When the replicas are scaled down, all of them may be told to stop at once, and only the first comes back. Alone, it

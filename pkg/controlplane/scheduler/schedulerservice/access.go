@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 

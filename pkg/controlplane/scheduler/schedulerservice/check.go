@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/jobmove"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/network/lateproxy"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer/lateproxy"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // checkPostgreSQL is the command "scheduler check-postgresql", which "dapr upgrade -k" runs in a pod.

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/jobmove"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
+	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
 // These variables have the values of recovery.ConfigMap at the start of the container.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // reportRival tells a restore, through the ConfigMap, that it waits in vain for this scheduler.

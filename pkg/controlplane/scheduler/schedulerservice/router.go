@@ -20,11 +20,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
 )
 
 const (
@@ -66,7 +66,7 @@ func (r *route) isLocal() bool { return r.reason == nil && r.conn == nil }
 
 // patience is how long a call waits for a leader. A full disk lasts, and the caller should learn of it before it gives up.
 func (r *route) patience() time.Duration {
-	if fulldisk.Is(r.reason) {
+	if disk.Is(r.reason) {
 		return 0
 	}
 	return leaderTimeout

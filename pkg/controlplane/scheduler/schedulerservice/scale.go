@@ -8,8 +8,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 const (

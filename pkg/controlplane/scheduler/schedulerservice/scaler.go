@@ -7,9 +7,9 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/scaling/externalscaler"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // maxScalerConnections keeps the clients of the scaler, who need no certificate, from using up the file descriptors.
@@ -19,10 +19,10 @@ const maxScalerConnections = 256
 func (r *replica) serveScaler(ctx context.Context, l net.Listener) error {
 	r.Log.Info("The scaler for KEDA is listening on " + l.Addr().String())
 	l = netutil.LimitListener(deadpeer.Listener(l), maxScalerConnections) // ServeGRPC cannot watch the wrapped connections
-	return service.ServeGRPC(ctx, l, externalscaler.NewServer(r.askLeader, ctx.Done()))
+	return service.ServeGRPC(ctx, l, scaling.NewServer(r.askLeader, ctx.Done()))
 }
 
-// askLeader is an externalscaler.Source.
+// askLeader is an scaling.Source.
 func (r *replica) askLeader(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
 	route, err := r.router.find(ctx)
 	if err != nil {

@@ -5,10 +5,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/jobmove"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
 // A store has the jobs and notes, and works while this replica leads.

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 )
 
 // Memory is a store with notes that keeps everything in memory. It is safe for concurrent use.

@@ -18,12 +18,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/network/idleconn"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/peer/internal/replicas"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
-	"github.com/hyperdapr/dapr/pkg/system/socket"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 const (

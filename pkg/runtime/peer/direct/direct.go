@@ -7,7 +7,7 @@
 // at a time and waits for the response. Requests with a streamed body use gRPC.
 package direct
 
-import "github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+import "github.com/hyperdapr/dapr/pkg/protocol/capability"
 
 // Header is the gRPC header with which a sidecar advertises that it accepts direct connections.
 const Header = capability.DirectCallsKey

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/network/idleconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 )
 
 const limit = 100 << 10

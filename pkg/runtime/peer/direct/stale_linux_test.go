@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/peer/internal/replicas"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )

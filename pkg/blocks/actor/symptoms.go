@@ -1,0 +1,65 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
+	"github.com/hyperdapr/dapr/pkg/protocol/actorexception"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/text/nearest"
+)
+
+// recordedCall is Host.Call for the actors of apps, and records the result. Workflows have symptoms of their own.
+func (b *Block) recordedCall(ctx context.Context, c host.Call) (*app.Response, error) {
+	method := c.Request.Path // the call may change the request
+	b.o.Symptoms.Expect()
+	resp, err := b.host.Call(ctx, c)
+	failure := err
+	if err == nil && resp != nil && resp.Header[errorHeader] != nil { // some SDKs return 200 with an exception
+		failure = errors.New(actorexception.Text(resp.Data))
+	}
+	nothingToRecord := failure == nil && !b.o.Symptoms.Failing()
+	if nothingToRecord || errors.Is(failure, errclass.AppAway) || errors.Is(ctx.Err(), context.Canceled) || reservedactor.Is(c.Type) {
+		return resp, err
+	}
+	s, item := symptom.Subject{Kind: symptom.Actor, Name: c.Type}, "the method "+method
+	if c.Reminder != nil {
+		s.Kind, item = symptom.Reminders, c.Reminder.GetName()+" of the actor "+c.ID
+	}
+	if failure != nil && c.Reminder == nil { // the log has the failures of reminders and timers
+		b.notify(c.Type, method, failure)
+	}
+	if failure != nil {
+		failure = fmt.Errorf("%s: %w", item, failure)
+	}
+	b.o.Symptoms.Record(s, item, failure)
+	return resp, err
+}
+
+// notify tells "dapr run" why a call of an actor has failed.
+func (b *Block) notify(actorType, method string, err error) {
+	if !b.o.Symptoms.Notifies() {
+		return
+	}
+	n := notice.Notice{Kind: notice.Failure, Title: "a call of the actor method " + actorType + "." + method + " has failed", Cause: err.Error()}
+	// The error of an actor on another sidecar arrives as text.
+	isBlank := strings.HasSuffix(n.Cause, "(500) {}") || strings.HasSuffix(strings.TrimSpace(n.Cause), "(500)")
+	switch {
+	case errors.Is(err, placementclient.ErrNoHost):
+		hosted, _ := b.Placement().HostedTypes()
+		n.Cause += nearest.Hint(fmt.Sprintf("%.100s", actorType), hosted)
+		n.Explains = actorType
+		n.Remedy = "its app must run, register the type, have a state store for actors, and have an app port: --app-port, or appPort in a run file"
+	case isBlank:
+		n.Remedy = "the method has thrown an error, or the class has no such method; the SDK does not pass the error on, so log it in the method"
+	}
+	b.o.Symptoms.Notify(n)
+}

@@ -1,0 +1,100 @@
+package invoke
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
+)
+
+// record notes the result of a call of an app or endpoint, after its retries. failure is the HTTP status or gRPC
+// code with which the target has rejected the call, or 0.
+func (b *Block) record(ctx context.Context, name, method string, failure int, err error) {
+	s := symptom.Subject{Kind: symptom.Calls, Name: name}
+	isAway := err != nil && (isRefusal(err) || errors.Is(err, errclass.AppAway))
+	if b.o.Symptoms.Notifies() && !errors.Is(ctx.Err(), context.Canceled) {
+		b.notify(name, method, failure, err, isAway)
+	}
+	switch {
+	case err == nil && (failure == 0 || isNormalResult(failure)):
+		b.o.Symptoms.Record(s, method, nil)
+	case isAway, errors.Is(ctx.Err(), context.Canceled):
+	case err != nil:
+		b.o.Symptoms.Broken(s, method, err)
+	case isServerFault(failure):
+		b.o.Symptoms.Broken(s, method, statusError(method, failure))
+	default: // a status such as 400 blames one request, unless no call succeeds
+		b.o.Symptoms.Record(s, "", statusError(method, failure))
+	}
+}
+
+// notify tells "dapr run" of a call that has failed, or whose method may be misspelled.
+func (b *Block) notify(name, method string, failure int, err error, isAway bool) {
+	n := notice.Notice{Kind: notice.Failure, Title: "a call of " + name + " has failed"}
+	switch {
+	case isAway:
+		n.Kind = notice.Unreached
+		n.Title = "a call has not reached " + name
+		n.Name = fmt.Sprintf("%.100s", name)
+	case err != nil:
+		n.Name = fmt.Sprintf("%.100s", name)
+	case isServerFault(failure):
+		n.Remedy = "the output of " + name + " may show why"
+	case failure == http.StatusMethodNotAllowed:
+		n.Remedy = "check the HTTP verb of the call"
+	case failure == http.StatusNotFound: // also a normal response, for each ID that follows the route
+		n.Kind = notice.Hint
+		n.Title = "a call of " + name + " has found nothing"
+		n.Variant, _, _ = strings.Cut(strings.TrimPrefix(method, "/"), "/")
+		n.Remedy = "if you did not expect that, check the method's name and the HTTP verb against the routes of " + name
+	default:
+		return
+	}
+	n.Cause = strings.ReplaceAll(cmp.Or(err, statusError(method, failure)).Error(), method, secrettext.MaskPath(method))
+	b.o.Symptoms.Notify(n)
+}
+
+// recordProxied is record for a gRPC call, whose error is a status.
+func (b *Block) recordProxied(ctx context.Context, name, method string, err error) {
+	code := int(status.Code(err))
+	if !isServerFault(code) {
+		err = nil
+	}
+	b.record(ctx, name, method, code, err)
+}
+
+// isNormalResult reports whether an HTTP status or gRPC code says that something was not found, or reports a conflict.
+func isNormalResult(failure int) bool {
+	switch failure {
+	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed, int(codes.NotFound), int(codes.AlreadyExists), int(codes.Aborted):
+		return true
+	default:
+		return false
+	}
+}
+
+func isServerFault(failure int) bool {
+	switch codes.Code(failure) {
+	case codes.Unknown, codes.DeadlineExceeded, codes.Unimplemented, codes.Internal, codes.Unavailable, codes.DataLoss:
+		return true
+	default:
+		return failure >= http.StatusInternalServerError
+	}
+}
+
+func statusError(method string, failure int) error {
+	if failure < http.StatusContinue {
+		return fmt.Errorf("the method %s responds with %s", method, codes.Code(failure))
+	}
+	return fmt.Errorf("the method %s responds with %d", method, failure)
+}

@@ -1,0 +1,27 @@
+package store
+
+import (
+	"context"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+)
+
+// SnapshotRows is Rows for a snapshot, in which each row comes once. visit must not keep the values.
+//
+// The store's policies do not apply, because the read takes as long as the whole export, and cannot be repeated.
+func (c *RowScan) SnapshotRows(ctx context.Context, snapshot rawrow.Snapshot, visit func([]AppRow) error) error {
+	for _, prefix := range c.prefixes() {
+		// Each page has one row, which saves a copy of its value.
+		err := snapshot.Rows(ctx, prefix, func(stored *rawrow.Row) error {
+			rows, err := c.ownRows(ctx, []rawrow.Row{*stored})
+			if err != nil || len(rows) == 0 {
+				return err
+			}
+			return visit(rows)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package record
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
+)
+
+// The key of an instance is in its start event. The metadata and the lists by key have copies, and a sidecar that knows no
+// keys drops the first and does not update the second.
+
+// completeKey reads the key of an instance whose metadata does not say whether it has one. The error may be ErrNotFound.
+func (s *Store) completeKey(ctx context.Context, id string, m *metadata) error {
+	if m.knowsKey || m.newer {
+		return nil
+	}
+	summary, err := s.details(ctx, id, m)
+	m.key, m.knowsKey = summary.Key, err == nil
+	return err
+}
+
+// noteDroppedKey requests a comparison of all instances if an older sidecar has just written one with a key. That sidecar
+// has probably ended others, whose entries by key no commit will correct.
+func (w *writer) noteDroppedKey(before *metadata) {
+	isRecent := time.Since(toTime(before.updated)) < recheckAfter
+	if !before.knowsKey && w.in.meta.key != "" && isRecent {
+		w.upkeep.keysDropped.Store(true)
+		w.upkeep.request()
+	}
+}
+
+// prefixBatch is how many entries readByPrefix reads at once.
+const prefixBatch = 5000
+
+// readByPrefix counts the entries of a range whose IDs have a prefix, and returns the first of them from a position on. No
+// list is sorted by ID, so it reads the whole range.
+func readByPrefix(ctx context.Context, index instanceindex.Index, r instanceindex.Range, prefix string, from instanceindex.Position, limit int) (
+	first []instanceindex.Hit, counts map[int32]int, _ error,
+) {
+	counts = make(map[int32]int)
+	for {
+		hits, err := index.Read(ctx, r, prefixBatch)
+		for _, hit := range hits {
+			if !strings.HasPrefix(hit.ID, prefix) {
+				continue
+			}
+			counts[hit.Status]++
+			if len(first) < limit && hit.Compare(from) >= 0 {
+				first = append(first, hit)
+			}
+		}
+		if err != nil || len(hits) < prefixBatch {
+			return first, counts, err
+		}
+		r.From = hits[len(hits)-1].Next()
+	}
+}

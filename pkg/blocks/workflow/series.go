@@ -1,0 +1,84 @@
+package workflow
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/state"
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+)
+
+// The instances of a series do not overlap. One row of the store for actors names the latest. It is written before that
+// instance starts, on the condition of its ETag, so of two replicas only one goes on.
+
+const (
+	seriesKey     = "latest"
+	seriesVersion = 1
+)
+
+// latestRun is the row of a series.
+type latestRun struct {
+	Version    int    `json:"version"`
+	InstanceID string `json:"instanceID"`
+	// Chosen is when the instance's start began, and Sender who sent it, or 0. Sender is text, as some stores round numbers.
+	Chosen time.Time `json:"chosen"`
+	Sender uint64    `json:"sender,string"`
+}
+
+// joinSeries makes an instance that is about to start the latest of a series, or returns why it must not start.
+func (b *Block) joinSeries(ctx context.Context, s eventtarget.Start) error {
+	store, err := b.o.Store.ActorStore()
+	if err != nil {
+		return err
+	}
+	actorType := reservedactor.Type(b.o.Namespace, b.o.AppID, reservedactor.Series)
+	row, err := b.o.Store.GetActorKey(ctx, actorType, s.Series, seriesKey)
+	if err != nil {
+		return err
+	}
+	// A row that cannot be read names no instance, and is replaced.
+	var latest latestRun
+	if json.Unmarshal(row.Data, &latest) == nil && latest.InstanceID != s.InstanceID {
+		if err := b.checkEnded(ctx, latest, s.Sender); err != nil {
+			return err
+		}
+	}
+	write := state.Operation{Type: "upsert", SaveRequest: state.SaveRequest{Key: seriesKey}}
+	if write.Value, err = json.Marshal(latestRun{Version: seriesVersion, InstanceID: s.InstanceID, Chosen: b.o.Clock.Now().UTC(), Sender: s.Sender}); err != nil {
+		return err
+	}
+	write.ETag = row.ETag
+	if row.ETag == "" {
+		write.Concurrency = contrib.FirstWrite
+	}
+	if store.Expires {
+		write.Metadata = map[string]string{"ttlInSeconds": "-1"}
+	}
+	return b.o.Store.TransactActorKeys(ctx, actorType, s.Series, []state.Operation{write})
+}
+
+// checkEnded returns nil if the latest instance of a series has ended, was purged, or has never started.
+func (b *Block) checkEnded(ctx context.Context, latest latestRun, sender uint64) error {
+	mayBeStarting := (sender == 0 || sender != latest.Sender) && b.o.Clock.Since(latest.Chosen) < deliveryTimeout
+	instance, err := b.engine.Get(ctx, latest.InstanceID)
+	switch {
+	case isNotFound(err) && mayBeStarting:
+		return fmt.Errorf("the start of the instance %s may still be under way", latest.InstanceID)
+	case isNotFound(err):
+		return nil
+	case err == nil && instance.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED:
+		// A stall lasts until somebody acts, so a skip would drop all later firings in silence. A failure is retried, and reported.
+		return status.Errorf(codes.FailedPrecondition, "the previous instance %s is stalled: repair or terminate it", latest.InstanceID)
+	case err == nil && instance.GetCompletedTimestamp() == nil:
+		return fmt.Errorf("%w: %s is %s", eventtarget.ErrOverlap, latest.InstanceID, statusName(instance.GetWorkflowStatus()))
+	}
+	return err
+}

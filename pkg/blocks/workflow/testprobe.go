@@ -1,0 +1,19 @@
+package workflow
+
+import (
+	"context"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/timeouts"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+)
+
+var _ testhooks.Prober = (*Block)(nil)
+
+// Probe implements testhooks.Prober. The scheduler reports the timers.
+func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+	s.TimeLimits = timeouts.Any(&b.config.Load().Spec.Workflow)
+	b.watcher.Probe(ctx, p, s)
+	b.limiter.Probe(ctx, p, s)
+	b.activities.Probe(ctx, p, s)
+	b.engine.Probe(ctx, p, s)
+}

@@ -1,0 +1,197 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
+)
+
+// maxMetrics is the limit for the metrics of one sidecar, in bytes.
+const maxMetrics = 16 << 20
+
+// PodNotRunning is a value of Replica.Down.
+const PodNotRunning = "Pod not running"
+
+// Replica is one sidecar with its app. It has no secret, so all of it may be shown.
+type Replica struct {
+	AppID string
+	// Name is the pod, the given address or, on this machine, the process id of the sidecar.
+	Name    string
+	Started time.Time
+	// The ports are 0 if there are none, or if they are not known.
+	AppPort, HTTPPort, GRPCPort, MetricsPort int
+	// Down says why the app does not run, or is "".
+	Down string
+	// Finished means that it is down without a failure, like the pod of a completed Job.
+	Finished bool
+	// History is zero unless "dapr run" has started it.
+	History apphistory.History
+	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
+	PodUnready bool
+	// Exit is that of the app's container in a pod, while it is down or has just restarted. Otherwise it is zero.
+	Exit podinfo.Exit `json:"-"`
+	// OfRunFile means that "dapr run -f" has started it.
+	OfRunFile bool
+	// OnlyAPI means that nothing but its HTTP API can be reached, so that it has no metrics.
+	OnlyAPI bool
+	// Closed names the components that the sidecar cannot open. Only this machine knows them.
+	Closed []string
+	// joinable is set if the sidecar can have sessions.
+	joinable bool
+
+	connect func(context.Context) (c sidecarapi.Client, stop func(), err error)
+	metrics func(context.Context) (text []byte, err error)
+	// locate may be nil.
+	locate func(ctx context.Context, id string) (namespace string)
+}
+
+// Replicas returns the sidecars of the namespace, sorted by app. It asks none of them.
+func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
+	found, err := s.finder().List(ctx, s.Namespace)
+	ids := found.AppIDs()
+	var lookups sync.Map // the replicas of an app call the same apps
+	locate := func(ctx context.Context, id string) string {
+		if slices.Contains(ids, id) {
+			return ""
+		}
+		lookup, _ := lookups.LoadOrStore(id, sync.OnceValue(func() string { return s.otherNamespace(ctx, id) }))
+		return lookup.(func() string)()
+	}
+	var all []Replica
+	for _, sidecar := range found {
+		if slices.ContainsFunc(found, func(other sidecars.Sidecar) bool { return replaces(other.Pod, sidecar.Pod) }) {
+			continue // Its sidecar may have exited, which is no fault of the app.
+		}
+		var r Replica
+		if s.InCluster() {
+			r = s.ofPod(sidecar.Pod)
+		} else {
+			r = ofInstance(sidecar.Instance)
+		}
+		r.AppID, r.Name, r.connect = sidecar.AppID, sidecar.Name, sidecar.Connect
+		r.locate = locate
+		r.OnlyAPI = s.ByAddress()
+		all = append(all, r)
+	}
+	return all, err
+}
+
+// replaces reports whether a pod stands for its app in place of one that terminates or has ended.
+func replaces(pod, old kubernetes.App) bool {
+	switch {
+	case pod.ID != old.ID, pod.Ending():
+		return false
+	case old.Ended():
+		return !pod.Ended() || pod.Created.After(old.Created)
+	}
+	return old.Ending()
+}
+
+// AppIDs returns the apps that have a sidecar, sorted.
+func (s Source) AppIDs(ctx context.Context) ([]string, error) {
+	found, err := s.finder().List(ctx, s.Namespace)
+	return found.AppIDs(), err
+}
+
+func ofInstance(i instances.Instance) Replica {
+	r := Replica{Started: i.Started, AppPort: i.AppPort, HTTPPort: i.HTTPPort, GRPCPort: i.GRPCPort}
+	r.OfRunFile = i.Extended[instances.KeyRunFile] != ""
+	if i.MetricsEnabled {
+		r.MetricsPort = i.MetricsPort
+	}
+	r.History = apphistory.Of(i)
+	if code, exited := i.AppExitCode(); exited {
+		r.Down = "Exited with code " + strconv.Itoa(code)
+		r.Finished = code == 0
+	}
+	for _, c := range i.Components {
+		if !c.Open {
+			r.Closed = append(r.Closed, c.Name)
+		}
+	}
+	r.metrics = func(ctx context.Context) (text []byte, err error) {
+		if why := i.WhyNo(instances.DefaultMetrics); why != "" { // its page would show no traffic at all
+			return nil, errors.New(why)
+		}
+		// A sidecar that listens on one address for other sidecars has its metrics there.
+		host, _, _ := net.SplitHostPort(i.Address)
+		port := strconv.Itoa(i.MetricsPort)
+		for _, host := range slices.Compact([]string{"127.0.0.1", host}) {
+			text, err = readMetrics(ctx, sidecarapi.At(net.JoinHostPort(host, port)).Dial)
+			if err == nil {
+				break
+			}
+		}
+		return text, err
+	}
+	return r
+}
+
+func (s Source) ofPod(pod kubernetes.App) Replica {
+	r := Replica{Started: pod.Created, MetricsPort: pod.MetricsPort(), joinable: pod.Joinable()}
+	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
+	if !pod.Running() {
+		r.Down = PodNotRunning
+		r.Finished = pod.Succeeded()
+	}
+	if !pod.Ending() {
+		r.Exit = pod.Exit()
+	}
+	r.PodUnready = pod.Running() && !pod.Ready() && !pod.Ending()
+	r.metrics = func(ctx context.Context) ([]byte, error) {
+		forward, err := portforward.Open(ctx, s.Cluster.Config(), pod.Namespace, pod.Pod)
+		if err != nil {
+			return nil, err
+		}
+		defer forward.Close()
+		return readMetrics(ctx, forward.To(pod.MetricsPort()))
+	}
+	return r
+}
+
+// Connect returns a client of the sidecar, which works until stop is called.
+func (r Replica) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), err error) {
+	return r.connect(ctx)
+}
+
+// Sessions returns the open sessions of "dapr run --join". c is the client from Connect.
+func (r Replica) Sessions(ctx context.Context, c sidecarapi.Client) ([]joinapi.Info, error) {
+	if !r.joinable {
+		return nil, nil
+	}
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return joinapi.List(ctx, conn, c.Token)
+}
+
+// Metrics returns the sidecar's metrics in the text format of Prometheus, or ErrNoMetrics.
+func (r Replica) Metrics(ctx context.Context) (text []byte, err error) {
+	if r.MetricsPort == 0 {
+		return nil, ErrNoMetrics
+	}
+	return r.metrics(ctx)
+}
+
+func readMetrics(ctx context.Context, dial func(context.Context) (net.Conn, error)) ([]byte, error) {
+	text, err := Scrape(ctx, dial, maxMetrics+1)
+	if len(text) > maxMetrics {
+		return nil, fmt.Errorf("the metrics are larger than %d MiB: set spec.metrics.http.increasedCardinality to false", maxMetrics>>20)
+	}
+	return text, err
+}

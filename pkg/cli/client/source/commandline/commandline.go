@@ -1,0 +1,97 @@
+// Package commandline writes the commands that the dashboard and the list of what needs attention suggest.
+package commandline
+
+import (
+	"fmt"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
+)
+
+// Arguments returns those of a command: its words, the operands, and the flags that have a value. The flags are
+// pairs of name and value.
+func Arguments(words string, operands []string, flags ...string) []string {
+	var given []string
+	for pair := range slices.Chunk(flags, 2) {
+		if pair[1] != "" {
+			given = append(given, pair...)
+		}
+	}
+	if slices.ContainsFunc(operands, func(o string) bool { return strings.HasPrefix(o, "-") }) {
+		return slices.Concat(strings.Fields(words), given, []string{"--"}, operands)
+	}
+	return slices.Concat(strings.Fields(words), operands, given)
+}
+
+// For returns a command line of dapr for a shell, with the flags that choose the cluster and the namespace. It returns
+// "" if the command cannot reach the source.
+func For(src source.Source, args ...string) string {
+	var flags []string
+	if src.InCluster() {
+		flags = append(flags, "-k")
+	}
+	if src.Namespace != "default" {
+		flags = append(flags, "--namespace", src.Namespace)
+	}
+	return commandLine(src, args, slices.Concat(flags, src.Flags))
+}
+
+// Plain is like For, for commands that know no namespace.
+func Plain(src source.Source, args ...string) string {
+	if src.InCluster() {
+		return commandLine(src, args, slices.Concat([]string{"-k"}, src.Flags))
+	}
+	return commandLine(src, args, src.Flags)
+}
+
+// commandLine puts the flags at the end of the arguments, or before "--".
+func commandLine(src source.Source, args, flags []string) string {
+	if src.ByAddress() && !addressed.Supports(args) {
+		return ""
+	}
+	at := slices.Index(args, "--")
+	if at < 0 {
+		at = len(args)
+	}
+	return join(slices.Concat([]string{"dapr"}, args[:at], flags, args[at:]))
+}
+
+// Kubectl returns a command line of kubectl for a shell, with the flags that choose the cluster.
+func Kubectl(src source.Source, args ...string) string {
+	return join(slices.Concat([]string{"kubectl"}, args, src.Flags))
+}
+
+func join(words []string) string {
+	for i, word := range words {
+		words[i] = quote(word, runtime.GOOS)
+	}
+	return strings.Join(words, " ")
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:-][\w./:=@+-]*$`)
+
+// quote returns one word for bash and zsh, or on Windows for PowerShell.
+func quote(word, goos string) string {
+	switch {
+	case plainWord.MatchString(word):
+		return word
+	case goos == "windows":
+		return "'" + strings.NewReplacer("'", "''", "‘", "‘‘", "’", "’’", "‚", "‚‚", "‛", "‛‛").Replace(word) + "'"
+	case printable.Line(word) == word:
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	var b strings.Builder
+	for _, c := range []byte(word) {
+		if c < ' ' || c > '~' || c == '\'' || c == '\\' {
+			fmt.Fprintf(&b, `\x%02x`, c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return "$'" + b.String() + "'"
+}

@@ -1,0 +1,106 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
+)
+
+// maxTraces is the limit for a response of Zipkin, in bytes.
+const maxTraces = 64 << 20
+
+// ErrNoZipkin means that no Configuration of the namespace sends traces to a Service of the cluster in Zipkin's format.
+var ErrNoZipkin = errors.New("no Zipkin is configured")
+
+// Traces returns the spans of the newest traces. A cluster's come from its Zipkin.
+func (s Source) Traces(ctx context.Context, q local.TraceQuery) (traces [][]zipkin.Span, err error) {
+	if s.OnMachine() {
+		return local.Traces(ctx, s.Layout, s.Env, q)
+	}
+	err = s.askZipkin(ctx, "traces", q.Values(), &traces)
+	return traces, err
+}
+
+// Trace returns the spans of one trace, whose id must be hexadecimal.
+func (s Source) Trace(ctx context.Context, id string) (spans []zipkin.Span, err error) {
+	if s.OnMachine() {
+		return local.Trace(ctx, s.Layout, s.Env, id)
+	}
+	err = s.askZipkin(ctx, "trace/"+id, nil, &spans)
+	return spans, err
+}
+
+// TracedApps returns the apps that have spans.
+func (s Source) TracedApps(ctx context.Context) (ids []string, err error) {
+	if s.OnMachine() {
+		return local.TracedApps(ctx, s.Layout, s.Env)
+	}
+	err = s.askZipkin(ctx, "services", nil, &ids)
+	return ids, err
+}
+
+// askZipkin goes through the API server's proxy for Services.
+func (s Source) askZipkin(ctx context.Context, path string, query url.Values, result any) error {
+	if s.ByAddress() {
+		return ErrNoZipkin
+	}
+	configurations, err := s.Cluster.Resources(ctx, kubernetes.Configurations, s.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, c := range configurations {
+		address, _, _ := unstructured.NestedString(c.Spec, "tracing", "zipkin", "endpointAddress") // "" if there is none
+		z, ok := zipkinAt(address, s.Namespace)
+		if !ok {
+			continue
+		}
+		params := map[string]string{}
+		for name := range query {
+			params[name] = query.Get(name)
+		}
+		body, err := s.Cluster.Clientset.CoreV1().Services(z.namespace).ProxyGet(z.scheme, z.name, z.port, z.api+path, params).Stream(ctx)
+		if err == nil {
+			defer body.Close()
+			err = json.NewDecoder(io.LimitReader(body, maxTraces)).Decode(result)
+		}
+		if err != nil {
+			return fmt.Errorf("query Zipkin at the Service %s/%s, which the Configuration %s names: %w", z.namespace, z.name, c.Name, err)
+		}
+		return nil
+	}
+	return ErrNoZipkin
+}
+
+// service is where Zipkin's API is in a cluster.
+type service struct{ scheme, name, namespace, port, api string }
+
+// zipkinAt reads an address such as http://zipkin.tracing.svc.cluster.local:9411/api/v2/spans.
+func zipkinAt(address, namespace string) (z service, ok bool) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return z, false
+	}
+	labels := strings.Split(u.Hostname(), ".")
+	// Without a port, the API server's proxy would look for one that has no name.
+	defaultPort := "80"
+	if u.Scheme == "https" {
+		defaultPort = "443"
+	}
+	z = service{scheme: u.Scheme, name: labels[0], namespace: namespace, port: cmp.Or(u.Port(), defaultPort)}
+	if len(labels) > 1 {
+		z.namespace = labels[1]
+	}
+	z.api, ok = strings.CutSuffix(u.Path, "spans")
+	return z, ok && z.name != "" && z.name != "localhost" && (len(labels) < 3 || labels[2] == "svc")
+}

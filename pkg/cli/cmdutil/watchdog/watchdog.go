@@ -1,0 +1,32 @@
+// Package watchdog implements a hidden command, which "dapr run" starts. It stops the run if "dapr
+// run" is killed. On Windows, it sends an app a stop request.
+package watchdog
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+)
+
+// Name is the name of the command.
+const Name = "__watchdog"
+
+// NewCmdWatchdog returns the command.
+func NewCmdWatchdog(f *cmdutil.Factory) *cobra.Command {
+	return &cobra.Command{
+		Use:    Name,
+		Hidden: true,
+		Args:   cmdutil.NoArgs,
+		// This overrides the root command's hook, because a broken configuration file must not matter here.
+		PersistentPreRunE: func(*cobra.Command, []string) error { return nil },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			// The watchdog ignores signals. Those meant for "dapr run" may reach it too, and it must not exit
+			// before "dapr run" does.
+			f.TakeSignals()
+			return process.Watch(context.WithoutCancel(cmd.Context()), f.IOStreams.In)
+		},
+	}
+}

@@ -1,0 +1,136 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+)
+
+// lossesAnnotation on the apps' pods has Data.Losses. It restarts the sidecars, which create their tables only at their start.
+const lossesAnnotation = "deploy.dapr.io/lost-volumes"
+
+// bundledServers are the names of the chart's servers, in its values and in its objects.
+var bundledServers = []string{"postgres", "redis"}
+
+// ServerName returns the name of a bundled server's StatefulSet.
+func ServerName(release, server string) string { return release + "-" + server }
+
+// ClaimName returns the name of a bundled server's volume claim.
+func ClaimName(release, server string) string { return "data-" + ServerName(release, server) + "-0" }
+
+// claimOf returns the claim of a bundled server, or nil.
+func (p *planner) claimOf(server string) *corev1.PersistentVolumeClaim {
+	name := ClaimName(p.Project.Name, server)
+	i := slices.IndexFunc(p.Cluster.Claims, func(c corev1.PersistentVolumeClaim) bool { return c.Name == name })
+	if i < 0 {
+		return nil
+	}
+	return &p.Cluster.Claims[i]
+}
+
+// hasVolume reports whether a bundled server may have stored anything.
+func (p *planner) hasVolume(server string) bool {
+	claim := p.claimOf(server)
+	return claim != nil && claim.Spec.VolumeName != ""
+}
+
+// lostVolumes returns the bundled servers that the revision needs, and whose volume is lost.
+func (p *planner) lostVolumes() []string {
+	if p.Cluster == nil {
+		return nil
+	}
+	lost := p.Last.LostVolumes(p.Cluster.Claims)
+	isNeeded := map[string]bool{"postgres": p.Values.Postgres.IsBundled(), "redis": p.Values.Redis.IsBundled()}
+	return slices.DeleteFunc(slices.Clone(bundledServers), func(server string) bool {
+		return !isNeeded[server] || !slices.Contains(lost, ClaimName(p.Project.Name, server))
+	})
+}
+
+// losses returns Data.Losses for the next revision.
+func (p *planner) losses() int { return p.Last.Losses + min(len(p.lostVolumes()), 1) }
+
+// planLosses refuses to go on without a volume, or else restarts the apps.
+func (p *planner) planLosses() {
+	for _, server := range p.lostVolumes() {
+		fix := "If you have restored it from a snapshot, deploy with --leave-data"
+		if server == "postgres" {
+			fix += fmt.Sprintf(`. To restore exports, deploy with --leave-data --no-start, run "dapr state import -k -n %s -a APP -f FILE --replace" for each app, `+
+				"and deploy again", p.Namespace)
+		}
+		p.leave(fmt.Sprintf("the volume %s, with the data of %s, has been deleted or replaced since the last deployment", ClaimName(p.Project.Name, server), server), fix)
+	}
+	if p.losses() == 0 {
+		return
+	}
+	p.changeApps(func(_ string, app *projectchart.App) {
+		annotations := projectchart.Texts{lossesAnnotation: strconv.Itoa(p.losses())}
+		maps.Copy(annotations, app.Annotations)
+		app.Annotations = annotations
+	})
+}
+
+// checkVolumes refuses a server that would get no volume, or that would keep another one than its values say.
+func (p *planner) checkVolumes() {
+	for _, server := range bundledServers {
+		wanted := claimTemplate(p.Objects, ServerName(p.Project.Name, server))
+		if wanted == nil {
+			continue
+		}
+		class := classOf(wanted)
+		old := claimTemplate(p.Cluster.Installed, ServerName(p.Project.Name, server))
+		differs := old != nil && (classOf(old) != class || !old.Resources.Requests.Storage().Equal(*wanted.Resources.Requests.Storage()))
+		switch hasVolume := p.hasVolume(server); {
+		case hasVolume && differs:
+			p.refuse("the volume of %s cannot change: keep %[1]s.size at %s and %[1]s.storageClass at %[3]q. If its StorageClass allows it, "+
+				"enlarge the claim %s itself", server, old.Resources.Requests.Storage(), classOf(old), ClaimName(p.Project.Name, server))
+		case hasVolume:
+		case p.Cluster.NoVolumes[class] != "":
+			p.refuse("%s needs a volume, and %s: choose a StorageClass with --set %[1]s.storageClass=NAME", server, p.Cluster.NoVolumes[class])
+		case differs || p.claimOf(server) != nil:
+			p.Recreate = append(p.Recreate, server)
+		}
+	}
+}
+
+// checkScheduler refuses actors and workflows in a cluster in which they cannot work.
+func (p *planner) checkScheduler() {
+	p.SchedulerClass = cmp.Or(p.Values.Postgres.StorageClass, p.Values.Redis.StorageClass)
+	i := slices.IndexFunc(p.Data.Stores, func(s Store) bool { return s.Actors })
+	if i < 0 {
+		return
+	}
+	needs := fmt.Sprintf("the workflows and actors in the store %s need the scheduler", p.Data.Stores[i].Name)
+	switch noVolume := p.Cluster.NoVolumes[p.SchedulerClass]; {
+	case p.Cluster.LacksControlPlane && noVolume != "":
+		p.refuse(`%s, which needs a volume, and %s: choose a StorageClass with --set postgres.storageClass=NAME, or first run "dapr init -k"`, needs, noVolume)
+	case p.Cluster.LacksScheduler:
+		p.refuse(`%s, which the control plane lacks: add it with "dapr upgrade -k --set global.scheduler.enabled=true --set dapr_scheduler.cluster.storageClassName=NAME"`, needs)
+	}
+}
+
+// claimTemplate returns that of a StatefulSet among the objects, or nil.
+func claimTemplate(objects []*unstructured.Unstructured, name string) *corev1.PersistentVolumeClaimSpec {
+	for _, object := range objects {
+		var set appsv1.StatefulSet
+		isSet := object.GetKind() == "StatefulSet" && object.GetName() == name
+		if isSet && projectchart.Convert(object.Object, &set) == nil && len(set.Spec.VolumeClaimTemplates) > 0 {
+			return &set.Spec.VolumeClaimTemplates[0].Spec
+		}
+	}
+	return nil
+}
+
+func classOf(claim *corev1.PersistentVolumeClaimSpec) string {
+	if claim.StorageClassName == nil {
+		return ""
+	}
+	return *claim.StorageClassName
+}

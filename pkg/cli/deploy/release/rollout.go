@@ -1,0 +1,245 @@
+package release
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/podcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
+)
+
+const (
+	failurePollInterval = time.Second
+	// sidecarRestarts is how often a sidecar may restart. Helm creates a Configuration a moment after the Deployments.
+	sidecarRestarts = 2
+	// revisionAnnotation is the same on a Deployment and on its newest ReplicaSet.
+	revisionAnnotation = "deployment.kubernetes.io/revision"
+)
+
+// noteIfReady makes a revision the target of a rollback if its apps work, whoever has created it. isReplaced says that
+// another one follows.
+func (d *Deployment) noteIfReady(ctx context.Context, l *lock, current *helm.Release, isReplaced bool) error {
+	if current == nil && l.readyRevision > 0 { // "helm uninstall" has removed it
+		return l.noteReady(ctx, 0)
+	}
+	if current == nil || current.Status != helm.Deployed || !isReplaced {
+		return nil
+	}
+	faults, faultsErr := d.faults(ctx, d.Facts.Cluster.Installed)
+	if current.Revision == l.readyRevision {
+		d.formerFaults = faults
+		return nil
+	}
+	workloads, err := d.Cluster.Workloads(ctx, d.Namespace, projectchart.Selector(d.Name))
+	isReady := !slices.ContainsFunc(workloads, func(w kubernetes.Workload) bool { return !w.Done })
+	works := isReady && len(faults) == 0 && faultsErr == nil
+	if err != nil || !works {
+		return err
+	}
+	return l.noteReady(ctx, current.Revision)
+}
+
+// noteSuccess records a revision that works, and where it keeps its data.
+func (d *Deployment) noteSuccess(ctx context.Context, l *lock, revision int) (err error) {
+	data := d.plan.Data
+	data.Origin = originOf(d.RunFile)
+	if data.Volumes, err = d.volumes(ctx, d.plan.Objects); err != nil {
+		return err
+	}
+	if err := l.noteData(ctx, data); err != nil {
+		return err
+	}
+	return l.noteReady(ctx, revision)
+}
+
+// finish waits until the apps of a revision work, and rolls back if they fail. failure is the error of Helm, or nil.
+func (d *Deployment) finish(ctx context.Context, l *lock, revision int, failure error) error {
+	var doubt error
+	if failure == nil {
+		failure = d.step("Waiting for the pods of "+d.Name, func() (err error) {
+			if err = d.waitForPods(ctx); err == nil {
+				err, doubt = d.verify(ctx)
+			}
+			return err
+		})
+	}
+	switch {
+	case errors.Is(doubt, errUnverified):
+		return doubt
+	case failure == nil:
+		return errors.Join(d.noteSuccess(ctx, l, revision), doubt)
+	case ctx.Err() != nil:
+		d.UI.Warning("The cluster goes on with revision %d. Run the command again to wait for it, and to roll it back if it fails", revision)
+		return context.Cause(ctx)
+	case revision == l.readyRevision:
+		return printable.KeepLines(fmt.Errorf("nothing has changed, but the release is not ready: %w", failure))
+	}
+	d.UI.Warning("Revision %d has failed: %v", revision, printable.KeepLines(failure))
+	if err := d.helm.Abandon(ctx, d.Name); err != nil {
+		return err
+	}
+	if l.readyRevision == 0 {
+		return errors.New("the deployment has failed, and there is no working revision to roll back to: fix the cause, and deploy again")
+	}
+	if err := d.rollBack(ctx, l); err != nil {
+		return fmt.Errorf("the deployment has failed, and %w", err)
+	}
+	return errors.New("the deployment has failed, and was rolled back: fix the cause, and deploy again")
+}
+
+// rollBack returns to the last revision that was ready. For example, billing crashes, while the new code of orders runs and
+// takes orders. The old code of orders may not fit these instances, so it is checked like any other change.
+func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
+	target := l.readyRevision
+	const stays = "was not rolled back"
+	byHand := fmt.Sprintf("The old pods of an app that crashes keep serving. Fix the cause and deploy again, or run \"helm rollback %s %d -n %s\"", d.Name, target, d.Namespace)
+	history, err := d.helm.History(ctx, d.Name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", stays, err)
+	}
+	i := slices.IndexFunc(history, func(r *helm.Release) bool { return r.Revision == target })
+	if i < 0 {
+		return fmt.Errorf("%s, because Helm no longer has revision %d: fix the cause, and deploy again", stays, target)
+	}
+	running, err := d.runningApps(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", stays, err)
+	}
+	objects, err := d.objectsOf(history[i])
+	if err != nil {
+		return fmt.Errorf("%s: %w", stays, err)
+	}
+	v, err := d.check(ctx, running, objects, 0)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: %w", stays, err)
+	case len(v.broken) > 0:
+		return fmt.Errorf("%s, because the old code of %s would break the instances above. %s, after which they stall until the new code returns",
+			stays, strings.Join(v.broken, ", "), byHand)
+	case len(v.unchecked) > 0 && !d.AllowUnchecked && !d.SkipCheck:
+		return fmt.Errorf("%s, because the old code of %s could not be checked. %s", stays, strings.Join(v.unchecked, ", "), byHand)
+	}
+	if err := d.undoUpload(ctx); err != nil {
+		return fmt.Errorf("%s: %w", stays, err)
+	}
+	err = d.step(fmt.Sprintf("Rolling back to revision %d", target), func() error { return d.helm.Rollback(ctx, d.Name, target, d.Timeout) })
+	if err == nil {
+		err = d.await(ctx)
+	}
+	if err != nil {
+		return printable.KeepLines(fmt.Errorf("so has its rollback: %w", err))
+	}
+	return l.noteReady(ctx, history[len(history)-1].Revision+1)
+}
+
+// await waits until the release's own pods are ready. That is one step, because all start at once and any can fail first.
+func (d *Deployment) await(ctx context.Context) error {
+	return d.step("Waiting for the pods of "+d.Name, func() error { return d.waitForPods(ctx) })
+}
+
+// waitForPods returns as soon as one of the newest pods has failed.
+func (d *Deployment) waitForPods(ctx context.Context) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer fail(nil)
+	watching.Go(func() {
+		for backoff.Sleep(ctx, failurePollInterval) {
+			if err := d.findFailure(ctx); err != nil {
+				fail(err)
+			}
+		}
+	})
+	limited, cancel := context.WithTimeout(ctx, d.Timeout)
+	defer cancel()
+	waited := false
+	err := d.Cluster.WaitReady(limited, d.Namespace, projectchart.Selector(d.Name), kubernetes.Progress{
+		Begin: func(kubernetes.Workload) func(error) {
+			waited = true
+			return func(error) {}
+		},
+		Problem: func(p kubernetes.Problem) {
+			if !podcheck.IsLasting(p) {
+				d.UI.Warning("%s", p)
+			}
+		},
+	})
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err == nil && !waited {
+		return errors.New("the namespace has none of the release's Deployments")
+	}
+	return err
+}
+
+// findFailure returns why one of the newest pods will not become ready. What it cannot read, it leaves to the timeout.
+func (d *Deployment) findFailure(ctx context.Context) error {
+	for _, pod := range d.newestPods(ctx) {
+		problem, stuck := d.Cluster.StartProblem(ctx, &pod)
+		if !stuck || !podcheck.IsLasting(problem) || sidecarMayRecover(&pod, problem) {
+			continue
+		}
+		text := printable.Sprintf("%s", problem)
+		if strings.Contains(problem.Message, "runAsNonRoot") {
+			text += `. End the Dockerfile with a user's number, as in "USER 65532", or allow root with --set defaults.securityContext.runAsNonRoot=false`
+		}
+		if len(problem.Log) > 0 {
+			text += printable.Sprintf(". The last lines of its container %s:", problem.Container)
+		}
+		for _, line := range problem.Log {
+			text += printable.Sprintf("\n  | %s", line)
+		}
+		return errors.New(text)
+	}
+	return nil
+}
+
+func sidecarMayRecover(pod *corev1.Pod, problem kubernetes.Problem) bool {
+	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+	return problem.Container == inject.ContainerName && slices.ContainsFunc(statuses, func(s corev1.ContainerStatus) bool {
+		return s.Name == problem.Container && s.RestartCount < sidecarRestarts
+	})
+}
+
+// newestPods returns the pods of the apps' newest templates, and those of the servers. An older pod may be the very
+// reason for this deployment.
+func (d *Deployment) newestPods(ctx context.Context) []corev1.Pod {
+	selector := metav1.ListOptions{LabelSelector: projectchart.Selector(d.Name)}
+	apps, appsErr := d.runningApps(ctx)
+	sets, setsErr := d.Cluster.Clientset.AppsV1().ReplicaSets(d.Namespace).List(ctx, selector)
+	servers, serversErr := d.Cluster.Clientset.AppsV1().StatefulSets(d.Namespace).List(ctx, selector)
+	pods, podsErr := d.Cluster.Clientset.CoreV1().Pods(d.Namespace).List(ctx, selector)
+	if errors.Join(appsErr, setsErr, serversErr, podsErr) != nil {
+		return nil
+	}
+	newest := slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool {
+		return !slices.ContainsFunc(apps, func(app appsv1.Deployment) bool {
+			isObserved := app.Status.ObservedGeneration >= app.Generation
+			return isObserved && metav1.IsControlledBy(&set, &app) && app.Annotations[revisionAnnotation] == set.Annotations[revisionAnnotation]
+		})
+	})
+	return slices.DeleteFunc(pods.Items, func(pod corev1.Pod) bool {
+		ofApp := slices.ContainsFunc(newest, func(set appsv1.ReplicaSet) bool { return metav1.IsControlledBy(&pod, &set) })
+		ofServer := slices.ContainsFunc(servers.Items, func(set appsv1.StatefulSet) bool {
+			return set.Status.ObservedGeneration >= set.Generation && pod.Labels[appsv1.StatefulSetRevisionLabel] == set.Status.UpdateRevision
+		})
+		hasFailed := pod.Status.Phase == corev1.PodFailed // Its controller replaces a pod that was evicted.
+		isNewest := ofApp || ofServer
+		return hasFailed || !isNewest
+	})
+}

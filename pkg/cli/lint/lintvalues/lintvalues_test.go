@@ -1,0 +1,60 @@
+//go:build unix
+
+package lintvalues_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/embed/embedtest"
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/lint"
+	"github.com/hyperdapr/dapr/pkg/cli/lint/lintvalues"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
+)
+
+// check lints one component with the scripts as the programs inside the CLI, and requires that this leaves no file.
+func check(t *testing.T, spec string, scripts map[string]string) (*lint.Result, error) {
+	t.Helper()
+	file, empty := filepath.Join(t.TempDir(), "c.yaml"), t.TempDir()
+	require.NoError(t, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\nspec: "+spec), 0o600))
+	t.Setenv("TMPDIR", empty)
+	result, err := lint.Check([]string{file}, "")
+	require.NoError(t, err)
+	for name, script := range scripts {
+		scripts[name] = "#!/bin/sh\n" + script
+	}
+	err = lintvalues.Add(t.Context(), result, layout.Layout{Root: filepath.Join(empty, ".dapr")}, install.Source{Payload: embedtest.Payload(t, "1.0.0", scripts)})
+	left, _ := os.ReadDir(empty)
+	require.Empty(t, left)
+	return result, err
+}
+
+func TestTheProgramInsideTheCLIChecksWithoutBeingInstalled(t *testing.T) {
+	for spec, want := range map[string]string{
+		"{type: state.in-memory}":                                     "common",
+		"{type: state.etcd, metadata: [{name: endpoints, value: h}]}": "all",
+		"{type: state.redis}":                                         "state.redis needs redisHost", // and no second error
+	} {
+		result, err := check(t, spec, map[string]string{"daprd": `echo a log line; echo '["common"]'`, "daprd-all": `echo '["all"]'`})
+		require.NoError(t, err)
+		require.Len(t, result.Mistakes, 1)
+		require.Equal(t, want, result.Mistakes[0].Message)
+	}
+}
+
+func TestAFailureOfTheProgramIsReported(t *testing.T) {
+	for script, want := range map[string]string{
+		"echo unknown flag >&2; exit 2": "run daprd: unknown flag",
+		"exit 3":                        "run daprd: exit status 3",
+		"echo []":                       "0 responses to 1 requests",
+		"echo what":                     "read the response of daprd",
+	} {
+		_, err := check(t, "{type: state.in-memory}", map[string]string{"daprd": script})
+		require.ErrorContains(t, err, "the values of settings were not checked: ")
+		require.ErrorContains(t, err, want)
+	}
+}

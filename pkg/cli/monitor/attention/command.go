@@ -1,0 +1,41 @@
+package attention
+
+import (
+	"cmp"
+
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
+)
+
+// Command returns the command line that shows the details.
+func (i Item) Command(src source.Source) string {
+	p, q := i.Place, i.Values()
+	command := func(words string, operands []string, flags ...string) string {
+		return commandline.For(src, commandline.Arguments(words, operands, flags...)...)
+	}
+	topic, subscriber := []string{q["topic"]}, []string{"--app-id", q["app"], "--pubsub", q["pubsub"]}
+	switch {
+	case i.NoSuchApp:
+		return commandline.Plain(src, "list")
+	case i.exit.Container != "": // "dapr logs -k" shows only the sidecar's log
+		return commandline.Kubectl(src, i.exit.LogArguments()...)
+	case p.View == "app", p.View == "logs":
+		return command("logs", nil, "--app-id", q["id"])
+	case p.View == "traces": // a cluster keeps no traces
+		return command("logs", nil, "--app-id", cmp.Or(i.Callee, q["app"]))
+	case p.View == "workflow":
+		return command("workflow explain", []string{q["id"]}, "--app-id", q["app"])
+	case p.View == "workflows":
+		return command("workflow list", nil, "--app-id", q["app"], "--filter-name", q["name"], "--filter-status", q["status"])
+	case p.View != "events":
+		return commandline.Plain(src, "doctor")
+	case q["topic"] == "":
+		return command("topics", nil)
+	case q["of"] == OfDelayed:
+		return command("topics delayed", topic, subscriber...)
+	case q["of"] == topicapi.DeadLetters:
+		return command("topics peek --dead-letters", topic, subscriber...)
+	}
+	return command("topics peek", topic, subscriber...)
+}

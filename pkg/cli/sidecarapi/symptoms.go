@@ -1,0 +1,14 @@
+package sidecarapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+)
+
+// Symptoms returns what keeps failing or stands still in the sidecar. One of an earlier release returns ErrNoRoute.
+func (c Client) Symptoms(ctx context.Context) (r symptom.Report, err error) {
+	_, err = c.call(ctx, request{method: http.MethodGet, path: symptom.Path, group: "metadata"}, &r)
+	return r, err
+}

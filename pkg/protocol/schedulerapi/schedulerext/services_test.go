@@ -1,0 +1,51 @@
+package schedulerext_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/scaling/wakeup"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+)
+
+func TestMethodsNeverChange(t *testing.T) {
+	server := grpc.NewServer()
+	defer server.Stop()
+	demand := struct{ schedulerext.DemandServer }{}
+	schedulerapi.RegisterAdmin(server, schedulerapi.NewAdminClient(nil))
+	schedulerext.RegisterPermits(server, nil)
+	schedulerext.RegisterDemand(server, demand)
+	schedulerext.RegisterReports(server, demand)
+	schedulerext.RegisterReplica(server, nil)
+	wakeup.Register(server, nil, nil, nil)
+	recovery.Register(server, nil, nil, nil)
+
+	streams := make(map[string]bool)
+	for service, info := range server.GetServiceInfo() {
+		for _, method := range info.Methods {
+			fullName := "/" + service + "/" + method.Name
+			streams[fullName] = method.IsServerStream
+			assert.Equal(t, service, schedulerext.ServiceOf(fullName))
+		}
+	}
+	assert.Equal(t, map[string]bool{
+		"/dapr.scheduler.admin.v1.Admin/List":         false,
+		"/dapr.scheduler.admin.v1.Admin/Get":          false,
+		"/dapr.scheduler.admin.v1.Admin/Delete":       false,
+		"/dapr.scheduler.admin.v1.Admin/Import":       false,
+		"/dapr.scheduler.permits.v1.Permits/Hold":     true,
+		"/dapr.scheduler.demand.v1.Demand/List":       false,
+		"/dapr.scheduler.demand.v1.Demand/Get":        false,
+		"/dapr.scheduler.demand.v1.Reports/Send":      false,
+		"/dapr.scheduler.wakeup.v1.Wakeup/Announce":   false,
+		"/dapr.scheduler.wakeup.v1.Wakeup/Find":       false,
+		"/dapr.scheduler.recovery.v1.Recovery/Check":  false,
+		"/dapr.scheduler.recovery.v1.Recovery/Done":   false,
+		"/dapr.scheduler.recovery.v1.Replica/Promote": false,
+	}, streams)
+	assert.Equal(t, "/dapr.scheduler.admin.v1.Admin/List", schedulerext.AdminList.FullName())
+}

@@ -1,0 +1,276 @@
+// Package diagnostics remembers what has failed last in a sidecar, how often and since when, and serves the part of that
+// which has lasted. Of work that succeeds, it keeps only the secrets that the app has read, to hide them in all of that.
+package diagnostics
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+)
+
+const (
+	// repeats is how many failures in a row are a symptom, once the first is older than symptom.Patience.
+	repeats = 3
+	// Failures without a later success are forgotten after keepFailures, and dropped events after
+	// keepDrops. No success follows a line of the log, so those are forgotten sooner.
+	keepFailures, keepDrops, keepLogged = 5 * time.Minute, time.Hour, time.Minute
+	// maxSubjects limits the subjects of one kind, whose names callers may choose, and maxItems the items of a subject.
+	maxSubjects, maxItems = 100, 32
+	// maxStored limits a text in memory, and maxShown one in a report, in characters.
+	maxStored, maxShown = 1000, 500
+)
+
+// Recorder has the symptoms of one sidecar. It is safe for concurrent use. A nil Recorder records nothing.
+type Recorder struct {
+	log *slog.Logger
+	// notifier is nil unless "dapr run" reads notices.
+	notifier *notifier
+	// The sources are added before the sidecar runs.
+	settings, sources []Source
+	subscriptions     func() []symptom.Subscription
+	appIsDown         func() bool
+
+	// failing counts the subjects that a success can clear, so that a healthy sidecar takes no lock. refusing counts
+	// those of the kind Refused instead, which no other work has to look for.
+	failing, refusing atomic.Int64
+	components        atomic.Pointer[map[string]bool]
+	secrets           servedSecrets
+
+	mu     sync.RWMutex
+	byKind map[symptom.Kind]map[symptom.Subject]*failures
+	// standing has the symptoms of Show.
+	standing []*symptom.Symptom
+	// missing has the time of the last call of NoteMissing for each subject.
+	missing map[symptom.Subject]time.Time
+
+	asking sync.Mutex
+	asked  time.Time
+	found  []symptom.Symptom // by the sources
+}
+
+// failures holds the failure streaks of a subject. Any success ends all, but only the success of an item ends its own
+// streak. So an event or a method that always fails is noticed among others that work.
+type failures struct {
+	all   streak
+	items map[string]*streak
+	last  time.Time
+}
+
+type streak struct {
+	count       int
+	since, last time.Time
+	err         string
+	// urgent makes it a symptom from its first failure.
+	urgent bool
+	// attempts and overdue are set by NoteRetry. The next failure clears overdue.
+	attempts int
+	overdue  time.Time
+}
+
+func (s *streak) symptom(of symptom.Subject) symptom.Symptom {
+	return symptom.Symptom{Subject: of, Error: s.err, Count: s.count, Attempts: s.attempts, Since: s.since, Last: s.last}
+}
+
+func (s *streak) isOverdue(now time.Time) bool { return !s.overdue.IsZero() && now.After(s.overdue) }
+
+func (s *streak) add(err string, now time.Time) {
+	if s.count == 0 || now.Sub(s.last) > keepFailures && !s.urgent {
+		*s = streak{since: now}
+	}
+	s.count++
+	s.last, s.err = now, err
+	s.overdue = time.Time{}
+}
+
+// New returns a Recorder that warns of settings in log.
+func New(log *slog.Logger) *Recorder {
+	return &Recorder{log: log, byKind: make(map[symptom.Kind]map[symptom.Subject]*failures), missing: make(map[symptom.Subject]time.Time)}
+}
+
+// Record notes the result of an attempt. item is the part of the subject's work that was tried, such as an event or a
+// method. With an item of "", any success of the subject makes up for the failure.
+func (r *Recorder) Record(s symptom.Subject, item string, err error) {
+	switch {
+	case r == nil:
+	case err != nil:
+		r.add(s, item, err, ifItLasts)
+	case r.Failing():
+		r.clear(s, item)
+	}
+}
+
+// Failing reports whether recording a success can have an effect.
+func (r *Recorder) Failing() bool { return r != nil && r.failing.Load() > 0 }
+
+// Broken is Record for a failure that nothing retries, and that is thus a symptom at once, until the next success.
+func (r *Recorder) Broken(s symptom.Subject, item string, err error) {
+	if r != nil {
+		r.add(s, item, err, untilAnySuccess)
+	}
+}
+
+// Waiting is Record for an item that no retry helps until the app or its resources change. That is a symptom at once, and
+// the successes of other items do not hide it.
+func (r *Recorder) Waiting(s symptom.Subject, item string, err error) {
+	if r != nil {
+		r.add(s, item, err, untilOwnSuccess)
+	}
+}
+
+// Dropped notes an event that is gone. topic is "" for a binding.
+func (r *Recorder) Dropped(component, topic, reason string, cause error) {
+	r.Broken(symptom.Subject{Kind: symptom.Dropped, Name: component, Topic: topic, Reason: reason}, "", cause)
+}
+
+// urgency says when a failure is a symptom.
+type urgency int
+
+const (
+	ifItLasts urgency = iota
+	untilAnySuccess
+	untilOwnSuccess
+)
+
+func (r *Recorder) add(s symptom.Subject, item string, err error, shown urgency) {
+	if len(s.Name)+len(s.Topic) > maxStored {
+		return
+	}
+	text, now := fmt.Sprintf("%.*s", maxStored, err), time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byKind[s.Kind] == nil {
+		r.byKind[s.Kind] = make(map[symptom.Subject]*failures)
+	}
+	f := r.byKind[s.Kind][s]
+	if f == nil {
+		r.makeRoom(s.Kind)
+		f = &failures{items: make(map[string]*streak)}
+		r.byKind[s.Kind][s] = f
+		r.count(s.Kind, 1)
+	}
+	f.last = now
+	f.all.add(text, now)
+	f.all.urgent = f.all.urgent || shown != ifItLasts
+	if item == "" || len(item) > maxStored {
+		return
+	}
+	if f.items[item] == nil && len(f.items) == maxItems {
+		// Items that are being retried keep their places, or a flood of failures would hide them all.
+		maps.DeleteFunc(f.items, func(_ string, s *streak) bool {
+			isStale := s.count < repeats && now.Sub(s.last) > symptom.Patience
+			return isStale || s.isOverdue(now)
+		})
+	}
+	if f.items[item] == nil && len(f.items) < maxItems {
+		f.items[item] = new(streak)
+	}
+	if own := f.items[item]; own != nil {
+		own.add(text, now)
+		own.urgent = shown == untilOwnSuccess
+	}
+}
+
+func (r *Recorder) clear(s symptom.Subject, item string) {
+	r.mu.RLock()
+	f := r.byKind[s.Kind][s]
+	open := f != nil && (f.all.count > 0 || f.items[item] != nil)
+	r.mu.RUnlock()
+	if !open {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f.all = streak{}
+	delete(f.items, item)
+	if len(f.items) == 0 && r.byKind[s.Kind][s] == f {
+		r.remove(s)
+	}
+}
+
+// makeRoom removes the subject with the oldest failure if a kind is full. The caller holds mu.
+func (r *Recorder) makeRoom(kind symptom.Kind) {
+	all := r.byKind[kind]
+	if len(all) < maxSubjects {
+		return
+	}
+	var oldest symptom.Subject
+	for s, f := range all {
+		if all[oldest] == nil || f.last.Before(all[oldest].last) {
+			oldest = s
+		}
+	}
+	r.remove(oldest)
+}
+
+func (r *Recorder) remove(s symptom.Subject) {
+	delete(r.byKind[s.Kind], s)
+	r.count(s.Kind, -1)
+}
+
+func (r *Recorder) count(kind symptom.Kind, n int64) {
+	switch {
+	case kind == symptom.Refused:
+		r.refusing.Add(n)
+	case keepOf(kind) == keepFailures: // no success clears the other kinds
+		r.failing.Add(n)
+	}
+}
+
+// lasting forgets old failures, and returns the symptoms among the others.
+func (r *Recorder) lasting() (found []symptom.Symptom) {
+	now := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.standing {
+		found = append(found, *s)
+	}
+	for kind, all := range r.byKind {
+		keep := keepOf(kind)
+		for s, f := range all {
+			if now.Sub(f.last) > keep {
+				r.remove(s)
+				continue
+			}
+			maps.DeleteFunc(f.items, func(_ string, s *streak) bool { return now.Sub(s.last) > keep })
+			if worst := f.worst(kind, now); worst != nil {
+				found = append(found, worst.symptom(s))
+			}
+		}
+	}
+	return found
+}
+
+func keepOf(kind symptom.Kind) time.Duration {
+	switch kind {
+	case symptom.Dropped, symptom.Key:
+		return keepDrops
+	case symptom.Logged:
+		return keepLogged
+	default:
+		return keepFailures
+	}
+}
+
+// worst returns the longest streak that is a symptom, or nil.
+func (f *failures) worst(kind symptom.Kind, now time.Time) (worst *streak) {
+	consider := func(s *streak) {
+		until := now
+		if kind == symptom.Logged { // silence is its only sign of recovery
+			until = s.last
+		}
+		lasts := s.urgent || s.count >= repeats && until.Sub(s.since) >= symptom.Patience
+		if lasts && !s.isOverdue(now) && (worst == nil || s.count > worst.count) {
+			worst = s
+		}
+	}
+	consider(&f.all)
+	for _, s := range f.items {
+		consider(s)
+	}
+	return worst
+}

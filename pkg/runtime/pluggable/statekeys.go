@@ -1,6 +1,0 @@
-package pluggable
-
-import "github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
-
-// CheckKey implements keyrule.Checker. The protocol has keys as strings.
-func (*stateStore) CheckKey(key string) error { return keyrule.Rule{UTF8: true}.CheckKey(key) }

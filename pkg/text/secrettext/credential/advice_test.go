@@ -1,0 +1,20 @@
+package credential_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+)
+
+func TestAdviceStaysWhole(t *testing.T) {
+	const advice = "in the password of amqp://USER:PASSWORD@HOST:PORT, write %23 for #"
+	h := credential.NewHider(map[string]string{"url": "amqp://ann:password#@host"}, nil)
+	err := h.Err(h.Err(fmt.Errorf("ann:password# fails: %w (password#)", secrettext.Advice(advice))))
+	require.EqualError(t, err, "ann:*** fails: "+advice+" (***)")
+	require.Equal(t, advice, credential.Mask(advice))
+	require.Equal(t, "amqp://USER:***@host", credential.Mask("amqp://USER:PASSWORD@host"))
+}
