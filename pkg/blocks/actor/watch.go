@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/actor/host/placementext"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/discovery"
@@ -102,10 +101,10 @@ type refreshingPlacement struct {
 }
 
 var (
-	_ host.Placement      = refreshingPlacement{}
-	_ placementext.Mover  = refreshingPlacement{}
-	_ placementext.Lister = refreshingPlacement{}
-	_ placementext.Waker  = refreshingPlacement{}
+	_ host.Placement = refreshingPlacement{}
+	_ host.Mover     = refreshingPlacement{}
+	_ host.Lister    = refreshingPlacement{}
+	_ host.Waker     = refreshingPlacement{}
 )
 
 // Lookup implements host.Placement.

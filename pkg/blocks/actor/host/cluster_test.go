@@ -17,7 +17,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/actor/host/placementext"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/inmemory"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -83,7 +82,7 @@ type sidecar struct {
 	events []string
 }
 
-var _ placementext.Mover = (*sidecar)(nil)
+var _ host.Mover = (*sidecar)(nil)
 
 // add returns a host of the type "cart", which other hosts cannot reach.
 func (c *cluster) add(s host.Settings, o host.Options) *sidecar {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/actor/host/placementext"
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -81,7 +80,7 @@ func (s *successor) hasLease() bool { return s != nil && time.Now().Before(s.unt
 // handOver returns when the deactivations have ended or their next hosts have agreed to wait for them, or when ctx
 // ends. It returns those for which neither is true.
 func (h *Host) handOver(ctx context.Context, endings []*ending) []*ending {
-	placement, ok := h.o.Placement.(placementext.Mover)
+	placement, ok := h.o.Placement.(Mover)
 	began := time.Now()
 	var endRush func()
 	for ok && ctx.Err() == nil {
@@ -172,7 +171,7 @@ func (h *Host) handTo(ctx context.Context, self, next placementclient.Host, endi
 // whose successor may give the actors to any of them before this sidecar has reconnected. If one does not agree, the
 // turn goes on, but only the store fences it.
 func (h *Host) handToAll(ctx context.Context, endings []*ending) {
-	placement, ok := h.o.Placement.(placementext.Mover)
+	placement, ok := h.o.Placement.(Mover)
 	if !ok || len(endings) == 0 {
 		return
 	}

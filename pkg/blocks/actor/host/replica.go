@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/actor/host/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
@@ -17,7 +16,7 @@ func (h *Host) CallAt(ctx context.Context, to placementclient.Host, c Call) (*ap
 	header[callerHeader], header[callerNamespaceHeader] = h.caller, h.callerNamespace
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if l, ok := h.o.Placement.(placementext.Lister); ok {
+	if l, ok := h.o.Placement.(Lister); ok {
 		defer time.AfterFunc(watchEvery, func() { watchHost(ctx, l, c.Type, to, false, cancel) }).Stop()
 	}
 	return h.send(ctx, to, &c)
@@ -25,7 +24,7 @@ func (h *Host) CallAt(ctx context.Context, to placementclient.Host, c Call) (*ap
 
 // watchHost cancels a call of CallAt when two checks in a row find that its sidecar no longer hosts the type. Thousands
 // of such calls can last for hours, so it keeps no goroutine.
-func watchHost(ctx context.Context, l placementext.Lister, actorType string, callee placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
+func watchHost(ctx context.Context, l Lister, actorType string, callee placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
 	hosts, err := l.Hosts(ctx, actorType)
 	gone := err == nil && !slices.Contains(hosts, callee)
 	if gone && wasGone {

@@ -9,7 +9,6 @@ import (
 
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/actor/host/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -137,7 +136,7 @@ func (r *route) pause(ctx context.Context, delay time.Duration, failure error) e
 
 // wake holds the call of a method that has found no host, if that wakes an app. A firing waits in the scheduler instead.
 func (r *route) wake(ctx context.Context, err error) (woken bool, _ error) {
-	w, canWake := r.host.o.Placement.(placementext.Waker)
+	w, canWake := r.host.o.Placement.(Waker)
 	if !canWake || r.call.Reminder != nil || !errors.Is(err, placementclient.ErrNoHost) {
 		return false, nil
 	}

@@ -1,6 +1,4 @@
-// Package placementext has the optional interfaces of a host.Placement. The host looks for them at run time, so a
-// Placement asserts each one that it implements. The host calls their methods from many goroutines.
-package placementext
+package host
 
 import (
 	"context"
@@ -8,6 +6,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
 )
+
+// This file has the optional interfaces of a host.Placement. The host looks for them at run time, so a
+// Placement asserts each one that it implements. The host calls their methods from many goroutines.
 
 // Mover is a Placement that knows where actors move.
 type Mover interface {
