@@ -15,7 +15,6 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi/tuning"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -112,7 +111,7 @@ func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestA
 	if err != nil {
 		return nil, err
 	}
-	ctx = tuning.WithTokenLimit(ctx, limit)
+	ctx = modelapi.WithTokenLimit(ctx, limit)
 	span := startSpan(ctx, b.o.Tracer, open.Component.about, req)
 	cache, key := open.Component.cache, ""
 	if cache != nil {

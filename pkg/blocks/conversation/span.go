@@ -17,7 +17,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -80,7 +79,7 @@ func startSpan(ctx context.Context, t *tracing.Tracer, of about, req *contrib.Re
 	if req.Temperature != 0 {
 		s.SetAttributes(attribute.Float64("gen_ai.request.temperature", req.Temperature))
 	}
-	if most := tuning.TokenLimit(ctx); most > 0 {
+	if most := modelapi.TokenLimit(ctx); most > 0 {
 		s.SetAttributes(attribute.Int("gen_ai.request.max_tokens", most))
 	}
 	if req.ResponseFormatAsJSONSchema != nil {

@@ -23,7 +23,6 @@ import (
 	"github.com/tmc/langchaingo/llms"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi/tuning"
 )
 
 const (
@@ -46,13 +45,13 @@ type settings struct {
 
 type driver struct {
 	set    settings
-	tuner  tuning.Tuner
+	tuner  modelapi.Tuner
 	client *modelapi.Client
 	memory modelapi.Memory // of the content of responses with thinking blocks
 }
 
 // New returns a driver.
-func New(log *slog.Logger) contrib.Conversation { return &driver{tuner: tuning.Tuner{Log: log}} }
+func New(log *slog.Logger) contrib.Conversation { return &driver{tuner: modelapi.Tuner{Log: log}} }
 
 // GetComponentMetadata implements contrib.Conversation.
 func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
@@ -104,7 +103,7 @@ type request struct {
 }
 
 // tune sets the temperature and the effort. Some models think only if they are also told to.
-func (r *request) tune(v tuning.Values) {
+func (r *request) tune(v modelapi.Tuning) {
 	r.Temperature = v.Temperature
 	forced := r.ToolChoice != nil && (r.ToolChoice.Type == "any" || r.ToolChoice.Type == "tool")
 	switch {
@@ -172,7 +171,7 @@ var finishReasons = map[string]string{
 
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
-	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) { return d.send(ctx, in, v) })
+	out, err := modelapi.SendTuned(&d.tuner, in, func(v modelapi.Tuning) (*response, error) { return d.send(ctx, in, v) })
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +208,7 @@ func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Re
 
 // send posts a request. The API refuses thinking blocks if the tools have changed since, and schemas that
 // are recursive or too complex. It has not run the model then, so send tries again without these.
-func (d *driver) send(ctx context.Context, in *contrib.Request, v tuning.Values) (*response, error) {
+func (d *driver) send(ctx context.Context, in *contrib.Request, v modelapi.Tuning) (*response, error) {
 	thoughts := d.thoughts(*in.Message)
 	closed, enforce := closedSchema(appSchema(in))
 	for {
@@ -255,7 +254,7 @@ func (d *driver) thoughts(messages []llms.MessageContent) map[int][]block {
 func isBlank(b block) bool { return b.Type == "text" && strings.TrimSpace(b.Text) == "" }
 
 func (d *driver) request(ctx context.Context, in *contrib.Request, thoughts map[int][]block) (*request, error) {
-	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(tuning.TokenLimit(ctx), d.set.MaxTokens, defaultMaxTokens)}
+	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(modelapi.TokenLimit(ctx), d.set.MaxTokens, defaultMaxTokens)}
 	var system []string
 	for i, m := range *in.Message {
 		blocks, err := newBlocks(m)

@@ -12,7 +12,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/tmc/langchaingo/llms"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi/tuning"
+	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
 )
 
 type driver struct{ *library.AWSBedrock }
@@ -35,7 +35,7 @@ type corrected struct{ llms.Model }
 
 // GenerateContent implements llms.Model.
 func (m corrected) GenerateContent(ctx context.Context, messages []llms.MessageContent, options ...llms.CallOption) (*llms.ContentResponse, error) {
-	if limit := tuning.TokenLimit(ctx); limit > 0 {
+	if limit := modelapi.TokenLimit(ctx); limit > 0 {
 		options = append(options, llms.WithMaxTokens(limit))
 	}
 	return m.Model.GenerateContent(ctx, withoutBlankTexts(messages), options...)

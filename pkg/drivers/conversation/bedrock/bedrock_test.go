@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/tmc/langchaingo/llms"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi/tuning"
+	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
 	"github.com/hyperdapr/dapr/pkg/drivers/conversation/bedrock"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -39,7 +39,7 @@ func send(ctx context.Context, t *testing.T, messages ...llms.MessageContent) st
 }
 
 func TestTheLimitOfARequestReachesTheModel(t *testing.T) {
-	require.Contains(t, send(tuning.WithTokenLimit(t.Context(), 17), t, llms.TextParts(llms.ChatMessageTypeHuman, "hi")), `"max_tokens":17`)
+	require.Contains(t, send(modelapi.WithTokenLimit(t.Context(), 17), t, llms.TextParts(llms.ChatMessageTypeHuman, "hi")), `"max_tokens":17`)
 }
 
 func TestBlankTextsAreLeftOut(t *testing.T) {

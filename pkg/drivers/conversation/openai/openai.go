@@ -28,7 +28,6 @@ import (
 	"github.com/tmc/langchaingo/llms"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi/tuning"
 )
 
 // Product is a product with this API.
@@ -47,7 +46,7 @@ type Product struct {
 
 // New returns a driver for the product.
 func (p Product) New(log *slog.Logger) contrib.Conversation {
-	return &driver{product: p, tuner: tuning.Tuner{Log: log}}
+	return &driver{product: p, tuner: modelapi.Tuner{Log: log}}
 }
 
 type settings struct {
@@ -66,7 +65,7 @@ type settings struct {
 type driver struct {
 	product Product
 	set     settings
-	tuner   tuning.Tuner
+	tuner   modelapi.Tuner
 	client  *modelapi.Client
 	// responses is nil if the driver must not use the Responses API.
 	responses     *modelapi.Client
@@ -262,7 +261,7 @@ func (t *text) UnmarshalJSON(data []byte) error {
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
 	in = new(*in)
 	in.Message = new(slices.DeleteFunc(slices.Clone(*in.Message), isBlankResponse))
-	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) {
+	out, err := modelapi.SendTuned(&d.tuner, in, func(v modelapi.Tuning) (*response, error) {
 		return d.send(ctx, d.request(ctx, in, v), *in.Message)
 	})
 	if err != nil {
@@ -309,8 +308,8 @@ func (d *driver) send(ctx context.Context, req *request, messages []llms.Message
 	return out, err
 }
 
-func (d *driver) request(ctx context.Context, in *contrib.Request, v tuning.Values) *request {
-	limit := cmp.Or(tuning.TokenLimit(ctx), d.set.MaxTokens)
+func (d *driver) request(ctx context.Context, in *contrib.Request, v modelapi.Tuning) *request {
+	limit := cmp.Or(modelapi.TokenLimit(ctx), d.set.MaxTokens)
 	out := &request{Model: d.set.Model, Temperature: v.Temperature, ReasoningEffort: v.Effort, ResponseFormat: responseFormat(in.ResponseFormatAsJSONSchema)}
 	if d.product.Own {
 		out.MaxCompletionTokens = limit

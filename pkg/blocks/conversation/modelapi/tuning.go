@@ -1,6 +1,4 @@
-// Package tuning chooses the reasoning effort and the temperature of a request to a model. It also passes the
-// max_tokens of a request to the driver, whose interface has no field for that limit.
-package tuning
+package modelapi
 
 import (
 	"cmp"
@@ -12,12 +10,13 @@ import (
 
 	contrib "github.com/dapr/components-contrib/conversation"
 	"github.com/dapr/components-contrib/metadata"
-
-	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
 )
 
-// Values are the model parameters of one request. Their zero values select the model's defaults.
-type Values struct {
+// This file chooses the reasoning effort and the temperature of a request to a model. It also passes the
+// max_tokens of a request to the driver, whose interface has no field for that limit.
+
+// Tuning are the model parameters of one request. Their zero values select the model's defaults.
+type Tuning struct {
 	// Effort is not checked, because each model has its own levels.
 	Effort      string
 	Temperature float64
@@ -34,11 +33,11 @@ type Tuner struct {
 	noTemperature atomic.Bool
 }
 
-// Send calls send, and calls it again without the temperature if the model takes none. Many reasoning models
+// SendTuned calls send, and calls it again without the temperature if the model takes none. Many reasoning models
 // refuse it, some only while they reason, and agent frameworks send one by default.
-func Send[Answer any](t *Tuner, in *contrib.Request, send func(Values) (Answer, error)) (Answer, error) {
+func SendTuned[Answer any](t *Tuner, in *contrib.Request, send func(Tuning) (Answer, error)) (Answer, error) {
 	asked, _ := metadata.GetMetadataProperty(in.Metadata, "reasoningEffort")
-	v := Values{Effort: strings.ToLower(strings.TrimSpace(cmp.Or(asked, t.Effort)))}
+	v := Tuning{Effort: strings.ToLower(strings.TrimSpace(cmp.Or(asked, t.Effort)))}
 	usual := asked == "" || asked == t.Effort
 	if !usual || !t.noTemperature.Load() {
 		v.Temperature = in.Temperature
@@ -59,7 +58,7 @@ func Send[Answer any](t *Tuner, in *contrib.Request, send func(Values) (Answer, 
 }
 
 func isAboutTemperature(err error) bool {
-	refused, ok := errors.AsType[*modelapi.StatusError](err)
+	refused, ok := errors.AsType[*StatusError](err)
 	if !ok || refused.Status != http.StatusBadRequest {
 		return false
 	}
