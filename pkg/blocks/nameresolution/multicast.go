@@ -5,20 +5,18 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/hyperdapr/dapr/pkg/blocks/nameresolution/mdnsquery"
 )
 
 // gatherTime is how long calls wait for further replicas after the first one has responded by multicast.
 const gatherTime = 50 * time.Millisecond
 
-// browser has the contract of mdnsquery.Browse.
+// browser has the contract of browse.
 type browser func(ctx context.Context, appID string, known []string, found func(address string)) error
 
 // browseNetwork is the browser of a program that has the driver for multicast DNS. In others it finds nothing.
 func browseNetwork(ctx context.Context, appID string, known []string, found func(address string)) error {
 	if Drivers.Check(multicast) == nil {
-		return mdnsquery.Browse(ctx, appID, known, found)
+		return browse(ctx, appID, known, found)
 	}
 	return nil
 }

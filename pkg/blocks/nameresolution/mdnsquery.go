@@ -1,8 +1,4 @@
-// Package mdnsquery finds all sidecars of an app by multicast DNS.
-//
-// The resolver of components-contrib returns one address at a time, and keeps those of stopped sidecars for a minute.
-// It also takes containers with the same host name and process ID for one sidecar.
-package mdnsquery
+package nameresolution
 
 import (
 	"cmp"
@@ -19,6 +15,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
+// This file finds all sidecars of an app by multicast DNS.
+//
+// The resolver of components-contrib returns one address at a time, and keeps those of stopped sidecars for a minute.
+// It also takes containers with the same host name and process ID for one sidecar.
+
 const (
 	port = 5353
 	// maxPacket is the size limit of RFC 6762, in bytes.
@@ -29,10 +30,10 @@ const (
 	maxResponders = 1000
 )
 
-// Browse calls found with "IP:port" of each sidecar that responds, until ctx ends. The calls may be concurrent, and may
-// repeat an address. known has addresses that the caller already uses. Without multicast, Browse finds nothing.
+// browse calls found with "IP:port" of each sidecar that responds, until ctx ends. The calls may be concurrent, and may
+// repeat an address. known has addresses that the caller already uses. Without multicast, browse finds nothing.
 // It returns an error if the system has refused every query to other machines.
-func Browse(ctx context.Context, appID string, known []string, found func(address string)) error {
+func browse(ctx context.Context, appID string, known []string, found func(address string)) error {
 	name, err := dnsmessage.NewName(serviceName(appID))
 	if err != nil {
 		return nil //nolint:nilerr // no sidecar can announce such a name

@@ -1,4 +1,4 @@
-package mdnsquery
+package nameresolution
 
 import (
 	"net"
