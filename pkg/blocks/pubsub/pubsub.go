@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/inspect"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -103,7 +102,7 @@ type Options struct {
 type Block struct {
 	o             Options
 	log           *slog.Logger
-	metrics       *report.Metrics
+	metrics       *delivery.Metrics
 	brokers       *component.Set[*broker.Broker]
 	subscriptions *subscription.Set
 	delivery      *delivery.Manager
@@ -146,12 +145,12 @@ func New(o Options) *Block {
 	if o.Limiter == nil {
 		o.Limiter = limiter.New(nil, nil, nil)
 	}
-	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.pubsub"), metrics: report.NewMetrics(o.Metrics, o.Namespace)}
+	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.pubsub"), metrics: delivery.NewMetrics(o.Metrics, o.Namespace)}
 	b.listing = b.newListing()
 	b.publishSpelling = nearmiss.New(b.log, publishMetadata)
 	b.originLog.Interval = time.Minute
 	b.subscriptions = subscription.NewSet()
-	reporter := report.New(b.log, b.metrics, o.Tracer, o.Symptoms)
+	reporter := delivery.NewReporter(b.log, b.metrics, o.Tracer, o.Symptoms)
 	b.delivery = delivery.NewManager(delivery.Options{
 		App: o.App, Targets: o.Targets, Sessions: o.Sessions, Subscriptions: b.subscriptions, Listing: b.listing,
 		AppConcurrency: o.AppConcurrency, Limiter: o.Limiter, Grace: o.Grace, AfterGrace: o.AfterGrace,

@@ -8,7 +8,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -37,7 +37,7 @@ type Options struct {
 	Open func(*delayedevent.Event) (*component.Instance[*broker.Broker], error)
 	// Hooks has the virtual clock of "dapr test", and is nil outside a test.
 	Hooks  testhooks.Hooks
-	Report *report.Reporter
+	Report *delivery.Reporter
 }
 
 // Publisher stores the delayed events of one app, and publishes each one when it is due. It is safe for concurrent use.

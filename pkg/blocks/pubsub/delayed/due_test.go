@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -52,7 +52,7 @@ func openForDue(t *testing.T, publish func(ctx context.Context, topic string) er
 	})
 	require.NoError(t, brokers.Open(t.Context(), spec))
 	return NewPublisher(Options{
-		AppID: "app1", Scheduler: keepingScheduler{}, Report: report.New(log, report.NewMetrics(telemetry.NewMetrics("app1"), ""), nil, nil),
+		AppID: "app1", Scheduler: keepingScheduler{}, Report: delivery.NewReporter(log, delivery.NewMetrics(telemetry.NewMetrics("app1"), ""), nil, nil),
 		Open: func(e *delayedevent.Event) (*component.Instance[*broker.Broker], error) { return brokers.Get(e.PubSub) },
 	}), br
 }

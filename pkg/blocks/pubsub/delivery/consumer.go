@@ -14,7 +14,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
@@ -31,7 +30,7 @@ import (
 // Consumer receives the events of one topic and delivers them.
 type Consumer struct {
 	manager *Manager
-	report  *report.Reporter
+	report  *Reporter
 	broker  *broker.Broker
 	topic   string
 	send    Sender

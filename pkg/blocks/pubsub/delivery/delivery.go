@@ -13,7 +13,6 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
@@ -51,7 +50,7 @@ type Options struct {
 	// Load slows deliveries down to what the components carry. It may be nil.
 	Load *admission.Load
 
-	Report *report.Reporter
+	Report *Reporter
 	Tap    Tap
 	Hooks  testhooks.Hooks
 }

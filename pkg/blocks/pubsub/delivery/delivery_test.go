@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -45,7 +44,7 @@ func (noTap) Received(broker.TopicName, *envelope.CloudEvent) {}
 
 // managerWith returns a manager that has the given options, and all required ones.
 func managerWith(o Options, log *slog.Logger) *Manager {
-	o.Report = report.New(log, report.NewMetrics(telemetry.NewMetrics("app1"), ""), nil, nil)
+	o.Report = NewReporter(log, NewMetrics(telemetry.NewMetrics("app1"), ""), nil, nil)
 	o.Limiter = limiter.New(nil, nil, nil)
 	o.Tap = noTap{}
 	return NewManager(o)

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delivery/report"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -28,7 +27,7 @@ func delivered(t *testing.T, topic, id, data string, raw bool) *event {
 	d := &broker.Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data)}, ID: id}
 	e, err := envelope.Parse(d.NewMessage, d.ID, "p", topic, raw)
 	require.NoError(t, err)
-	c := &Consumer{report: &report.Reporter{Log: slog.New(slog.DiscardHandler)}, broker: &broker.Broker{Name: "p"}, topic: topic, warnLimit: rate.NewLimiter(1, 1)}
+	c := &Consumer{report: &Reporter{Log: slog.New(slog.DiscardHandler)}, broker: &broker.Broker{Name: "p"}, topic: topic, warnLimit: rate.NewLimiter(1, 1)}
 	return &event{Arrival: Arrival{CloudEvent: e}, delivery: d, consumer: c}
 }
 

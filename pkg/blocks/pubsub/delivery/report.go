@@ -1,5 +1,4 @@
-// Package report has the metrics of publish and subscribe, and tells the user about each dropped event.
-package report
+package delivery
 
 import (
 	"context"
@@ -18,6 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
+// This file has the metrics of publish and subscribe, and tells the user about each dropped event.
+
 // Reporter tells the user what has happened to events, through logs, metrics, traces and diagnostics. Tracer and
 // Symptoms may be nil.
 type Reporter struct {
@@ -30,8 +31,8 @@ type Reporter struct {
 	dropLogLimit *rate.Limiter
 }
 
-// New returns a Reporter, which is safe for concurrent use.
-func New(log *slog.Logger, m *Metrics, tracer *tracing.Tracer, symptoms *diagnostics.Recorder) *Reporter {
+// NewReporter returns a Reporter, which is safe for concurrent use.
+func NewReporter(log *slog.Logger, m *Metrics, tracer *tracing.Tracer, symptoms *diagnostics.Recorder) *Reporter {
 	return &Reporter{Log: log, Metrics: m, Tracer: tracer, Symptoms: symptoms, dropLogLimit: rate.NewLimiter(10, 1000)}
 }
 
