@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/sweeper"
+	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/inverted"
 )
 
@@ -18,8 +18,8 @@ const rebuildProperty = "dapr.rebuild"
 // background has the indexes that this sidecar rebuilds, or empties after their deletion. Requests start that work.
 type background struct {
 	mu       sync.Mutex
-	sweeper  *sweeper.Sweeper // nil before the first work
-	failures map[string]error // has each such index, with the error of its last step
+	sweeper  *retrieval.Sweeper // nil before the first work
+	failures map[string]error   // has each such index, with the error of its last step
 }
 
 func (b *background) has(index string) bool {
@@ -82,7 +82,7 @@ func (s *Store) maintain(ctx context.Context, index string) {
 	}
 	if b.sweeper == nil {
 		b.failures = make(map[string]error)
-		b.sweeper = sweeper.Start(ctx, s.log, "rebuild a search index or empty a deleted one", s.step)
+		b.sweeper = retrieval.StartSweeper(ctx, s.log, "rebuild a search index or empty a deleted one", s.step)
 	}
 	if !isDeleted(index) {
 		s.log.Info("rebuilding a search index in the background; until then, its queries may match only whole words", "index", index)

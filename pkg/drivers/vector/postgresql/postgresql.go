@@ -16,7 +16,7 @@ import (
 	kit "github.com/dapr/kit/metadata"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/sweeper"
+	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool/pgschema"
@@ -44,7 +44,7 @@ type store struct {
 	log      *slog.Logger
 	settings settings
 	pool     *pgpool.Pool
-	sweeper  *sweeper.Sweeper
+	sweeper  *retrieval.Sweeper
 
 	mu     sync.Mutex
 	recent map[string]collection // as the last query has found them
@@ -84,7 +84,7 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if err := pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format()); err != nil {
 		return err
 	}
-	s.sweeper = sweeper.Start(ctx, s.log, "free the space of deleted vectors", s.sweep)
+	s.sweeper = retrieval.StartSweeper(ctx, s.log, "free the space of deleted vectors", s.sweep)
 	s.sweeper.Check()
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/sweeper"
+	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
@@ -40,7 +40,7 @@ type store struct {
 	file     *sqlitefile.File
 	limit    exact.Limit
 	replicas cache
-	sweeper  *sweeper.Sweeper
+	sweeper  *retrieval.Sweeper
 }
 
 // collection is a row of vector_collections.
@@ -68,7 +68,7 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 		return err
 	}
 	s.replicas.pacer = garbage.PacerOf(ctx)
-	s.sweeper = sweeper.Start(ctx, s.log, "free the space of deleted vectors", s.sweep)
+	s.sweeper = retrieval.StartSweeper(ctx, s.log, "free the space of deleted vectors", s.sweep)
 	return nil
 }
 

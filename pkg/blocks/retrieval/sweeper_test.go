@@ -1,4 +1,4 @@
-package sweeper_test
+package retrieval_test
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/sweeper"
+	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -20,7 +20,7 @@ func TestStepsTakeHalfOfTheTimeAndOutlastAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		var starts []time.Time
-		s := sweeper.Start(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), "sweep", func(context.Context) (bool, error) {
+		s := retrieval.StartSweeper(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), "sweep", func(context.Context) (bool, error) {
 			starts = append(starts, time.Now())
 			time.Sleep(3 * time.Second)
 			if len(starts) == 2 {
@@ -40,7 +40,7 @@ func TestStepsTakeHalfOfTheTimeAndOutlastAFailure(t *testing.T) {
 func TestOnlyAStoreInUseLooksForWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var steps atomic.Int32
-		s := sweeper.Start(t.Context(), telemetry.Discard(), "sweep", func(context.Context) (bool, error) {
+		s := retrieval.StartSweeper(t.Context(), telemetry.Discard(), "sweep", func(context.Context) (bool, error) {
 			steps.Add(1)
 			return false, nil
 		})

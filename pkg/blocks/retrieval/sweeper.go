@@ -1,5 +1,4 @@
-// Package sweeper does a store's long work in the background and in short steps, such as freeing the space of deleted data.
-package sweeper
+package retrieval
 
 import (
 	"context"
@@ -11,6 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
+// This file does a store's long work in the background and in short steps, such as freeing the space of deleted data.
+
 const (
 	// stepTimeout limits a step, with its wait for locks.
 	stepTimeout = time.Minute
@@ -18,9 +19,9 @@ const (
 	checkInterval = time.Minute
 )
 
-// Step does a short part of the work, and reports whether there may be more. It finds the work in the database, so that
+// SweepStep does a short part of the work, and reports whether there may be more. It finds the work in the database, so that
 // it also finishes that of a sidecar that was killed. Other sidecars may run their steps at the same time.
-type Step func(ctx context.Context) (more bool, err error)
+type SweepStep func(ctx context.Context) (more bool, err error)
 
 // Sweeper runs steps while there is work. It is safe for concurrent use.
 type Sweeper struct {
@@ -32,9 +33,9 @@ type Sweeper struct {
 	checked time.Time
 }
 
-// Start returns a Sweeper that is idle until Wake or Check. It runs until Close, whenever ctx ends. work completes
+// StartSweeper returns a Sweeper that is idle until Wake or Check. It runs until Close, whenever ctx ends. work completes
 // the warning "The store cannot ...".
-func Start(ctx context.Context, log *slog.Logger, work string, step Step) *Sweeper {
+func StartSweeper(ctx context.Context, log *slog.Logger, work string, step SweepStep) *Sweeper {
 	s := &Sweeper{wake: make(chan struct{}, 1)}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	s.running.Go(func() {
@@ -51,7 +52,7 @@ func Start(ctx context.Context, log *slog.Logger, work string, step Step) *Sweep
 }
 
 // sweep pauses for as long as a step has taken, which leaves at least half of the database's time to requests.
-func sweep(ctx context.Context, log *slog.Logger, work string, step Step) {
+func sweep(ctx context.Context, log *slog.Logger, work string, step SweepStep) {
 	retries := backoff.Doubling{First: time.Second, Longest: time.Minute, Jitter: true}
 	var logged string
 	for {
