@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/writequeue"
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 )
@@ -24,7 +23,7 @@ type inMemory struct {
 	*store
 
 	log   *slog.Logger
-	queue *writequeue.Queue // nil without indexingDelay
+	queue *retrieval.WriteQueue // nil without indexingDelay
 
 	mu sync.Mutex // a queued write holds it
 	// lives tells an index from a later one of the same name, which must not get the writes that were queued before.
@@ -49,7 +48,7 @@ func (m *inMemory) Init(ctx context.Context, base metadata.Base) (err error) {
 		return fmt.Errorf("matchingStrategy is %q: use all or any", strategy)
 	}
 	delay, _ := base.GetProperty("indexingDelay")
-	if m.queue, err = writequeue.Start(ctx, m.log, delay, maxQueuedBytes); err != nil {
+	if m.queue, err = retrieval.StartWriteQueue(ctx, m.log, delay, maxQueuedBytes); err != nil {
 		return err
 	}
 	m.file, err = sqlitefile.InMemory(format)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/writequeue"
+	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory/garbage"
@@ -26,7 +26,7 @@ type store struct {
 	log   *slog.Logger
 	limit exact.Limit
 	pacer *garbage.Pacer
-	queue *writequeue.Queue // nil without indexingDelay
+	queue *retrieval.WriteQueue // nil without indexingDelay
 
 	mu          sync.RWMutex // a query does not hold it while it scans
 	collections map[string]*collection
@@ -58,7 +58,7 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 		maxQueued /= queueShare
 	}
 	delay, _ := settings.GetProperty("indexingDelay")
-	s.queue, err = writequeue.Start(ctx, s.log, delay, maxQueued)
+	s.queue, err = retrieval.StartWriteQueue(ctx, s.log, delay, maxQueued)
 	return err
 }
 

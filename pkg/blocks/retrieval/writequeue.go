@@ -1,6 +1,4 @@
-// Package writequeue is the setting indexingDelay of the stores in memory. With it, users test how their app treats a
-// store that indexes in the background.
-package writequeue
+package retrieval
 
 import (
 	"context"
@@ -12,14 +10,15 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 )
+
+// This file is the setting indexingDelay of the stores in memory. With it, users test how their app treats a
+// store that indexes in the background.
 
 const maxQueuedWrites = 1000
 
-// Queue applies writes in their order after a delay. It is safe for concurrent use.
-type Queue struct {
+// WriteQueue applies writes in their order after a delay. It is safe for concurrent use.
+type WriteQueue struct {
 	delay   time.Duration
 	writes  chan queuedWrite
 	stop    context.CancelFunc
@@ -36,22 +35,22 @@ type queuedWrite struct {
 	done  chan error
 }
 
-// Start returns the queue for a value of indexingDelay, or nil if that sets no delay. It runs until Close, whenever ctx
+// StartWriteQueue returns the queue for a value of indexingDelay, or nil if that sets no delay. It runs until Close, whenever ctx
 // ends. maxBytes limits the size of the queued writes, unless it is negative.
-func Start(ctx context.Context, log *slog.Logger, setting string, maxBytes int64) (q *Queue, _ error) {
+func StartWriteQueue(ctx context.Context, log *slog.Logger, setting string, maxBytes int64) (q *WriteQueue, _ error) {
 	delay, err := time.ParseDuration(setting)
 	if setting != "" && (err != nil || delay < 0) {
 		return nil, fmt.Errorf("indexingDelay is %q: use a duration such as 2s", setting)
 	}
 	if delay > 0 {
-		q = &Queue{delay: delay, maxBytes: maxBytes, writes: make(chan queuedWrite, maxQueuedWrites)}
+		q = &WriteQueue{delay: delay, maxBytes: maxBytes, writes: make(chan queuedWrite, maxQueuedWrites)}
 		ctx, q.stop = context.WithCancel(context.WithoutCancel(ctx))
 		q.running.Go(func() { q.run(ctx, log) })
 	}
 	return q, nil
 }
 
-func (q *Queue) run(ctx context.Context, log *slog.Logger) {
+func (q *WriteQueue) run(ctx context.Context, log *slog.Logger) {
 	for {
 		var w queuedWrite
 		select {
@@ -75,7 +74,7 @@ func (q *Queue) run(ctx context.Context, log *slog.Logger) {
 
 // Write queues a write of that size, and waits for it as the options say. apply returns how many items it has refused.
 // Only if done is true has apply returned, so that the caller may read what it has stored.
-func (q *Queue) Write(ctx context.Context, options retrieval.Write, bytes int64, apply func(context.Context) (refused int, _ error)) (done bool, _ error) {
+func (q *WriteQueue) Write(ctx context.Context, options Write, bytes int64, apply func(context.Context) (refused int, _ error)) (done bool, _ error) {
 	queued := q.bytes.Add(bytes)
 	isExempt := bytes == 0 || queued == bytes // a deletion, or the only write
 	if !isExempt && q.maxBytes >= 0 && queued > q.maxBytes {
@@ -103,8 +102,8 @@ func (q *Queue) Write(ctx context.Context, options retrieval.Write, bytes int64,
 	}
 }
 
-// Close drops the queued writes. It does nothing on a nil Queue.
-func (q *Queue) Close() {
+// Close drops the queued writes. It does nothing on a nil WriteQueue.
+func (q *WriteQueue) Close() {
 	if q != nil {
 		q.stop()
 		q.running.Wait()
