@@ -1,7 +1,7 @@
 package transfer
 
 import (
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/exactjson"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 )
@@ -13,6 +13,6 @@ func isHiddenFromQueries(s *store.Store, row *importedRow, stored *rawrow.Row) b
 	if !hasQueries || stored.JSON || !row.source.IsDocument() {
 		return false
 	}
-	decodable, _ := exactjson.Decodable(row.Value)
+	decodable, _ := driver.DecodableJSON(row.Value)
 	return decodable && toWrite(s, rawrow.Row{Value: row.Value, JSON: true}).JSON
 }

@@ -12,7 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/exactjson"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
@@ -227,7 +227,7 @@ func toWrite(s *store.Store, row rawrow.Row) rawrow.Row {
 		_, row.JSON = jsondigest.Of(row.Value)
 	}
 	if row.JSON && s.Can.RowWriter == nil && s.Can.Querier == nil {
-		_, row.JSON = exactjson.Decodable(row.Value)
+		_, row.JSON = driver.DecodableJSON(row.Value)
 	}
 	return row
 }

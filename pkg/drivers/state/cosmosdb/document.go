@@ -12,7 +12,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/dapr/components-contrib/state/utils"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/exactjson"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 )
 
@@ -49,7 +49,7 @@ func (s *store) encode(r *state.SetRequest, partition string) (_ []byte, err err
 		isJSON = contenttype.IsJSONContentType(s.contentType) && bytes.HasPrefix(bytes.TrimSpace(data), []byte("{"))
 		d.IsText = contenttype.IsStringContentType(s.contentType) && utf8.Valid(data)
 	}
-	decodable, exact := exactjson.Decodable(data)
+	decodable, exact := driver.DecodableJSON(data)
 	switch {
 	case isJSON && decodable && utf8.Valid(data):
 		d.Value = data

@@ -11,7 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/bson"
 	"go.mongodb.org/mongo-driver/bson/primitive"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/exactjson"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 )
 
@@ -42,7 +42,7 @@ func encode(value any) (_ any, exact []byte) {
 		data, _ := value.([]byte)
 		return string(data), nil
 	}
-	decodable, isExact := exactjson.Decodable(text)
+	decodable, isExact := driver.DecodableJSON(text)
 	if !decodable {
 		return string(text), nil
 	}

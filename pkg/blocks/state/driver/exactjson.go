@@ -1,5 +1,4 @@
-// Package exactjson tells whether a JSON value survives in a database that decodes it.
-package exactjson
+package driver
 
 import (
 	"bytes"
@@ -11,14 +10,16 @@ import (
 	"unicode/utf8"
 )
 
+// This file tells whether a JSON value survives in a database that decodes it.
+
 // maxDepth is how deep objects and arrays may be nested. MongoDB allows 100 levels for a whole
 // document, and Cosmos DB 128.
 const maxDepth = 90
 
-// Decodable reports whether a document database can take the text in decoded form. It cannot if the
+// DecodableJSON reports whether a document database can take the text in decoded form. It cannot if the
 // text is no JSON, is nested too deeply, has NUL in a string, or has a number beyond the range of float64.
 // exact reports whether the decoded form also keeps every digit and character, if numbers are float64.
-func Decodable(text []byte) (decodable, exact bool) {
+func DecodableJSON(text []byte) (decodable, exact bool) {
 	if !json.Valid(text) {
 		return false, false
 	}

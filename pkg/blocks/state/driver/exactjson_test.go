@@ -1,4 +1,4 @@
-package exactjson_test
+package driver_test
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/exactjson"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 func TestDecodable(t *testing.T) {
@@ -20,7 +20,7 @@ func TestDecodable(t *testing.T) {
 		{false, false, []string{``, `{`, `1 2`, `1e999`, `{"\u0000":1}`, nested(91)}},
 	} {
 		for _, text := range tt.texts {
-			decodable, exact := exactjson.Decodable([]byte(text))
+			decodable, exact := driver.DecodableJSON([]byte(text))
 			assert.Equal(t, tt.decodable, decodable, text)
 			assert.Equal(t, tt.exact, exact, text)
 		}
