@@ -7,7 +7,6 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
@@ -24,7 +23,7 @@ type Capabilities struct {
 
 	Transactional    contrib.TransactionalStore
 	MaxOperations    int // of a transaction; no limit if below 1
-	Batches          batch.Limits
+	Batches          BatchLimits
 	KeyRule          keyrule.Checker
 	DropsPrefix      bool // keys are stored without their prefix, so all apps share them
 	HasDefaultTTL    bool // the database can have a time to live for all values, which -1 turns off
@@ -71,7 +70,7 @@ func Inspect(d contrib.Store) *Capabilities {
 	c := &Capabilities{
 		Features: d.Features(),
 
-		Batches:          batch.LimitsOf(d),
+		Batches:          BatchLimitsOf(d),
 		KeyRule:          as[keyrule.Checker](d),
 		HasDefaultTTL:    is[interface{ HasDefaultTTL() }](d),
 		Unthrottled:      is[Unthrottled](d),

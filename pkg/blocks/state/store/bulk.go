@@ -12,7 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -31,8 +31,8 @@ func (s *Store) ReadAll(ctx context.Context, get bulkGet, requests []contrib.Get
 	}
 	var mu sync.Mutex
 	size := 0
-	parts := batch.Cut(requests, s.Can.Batches.Reads, s.Can.Batches.Bytes, func(r *contrib.GetRequest) int { return len(r.Key) })
-	batch.Each(parts, parallel, func(part []contrib.GetRequest) bool {
+	parts := driver.CutBatches(requests, s.Can.Batches.Reads, s.Can.Batches.Bytes, func(r *contrib.GetRequest) int { return len(r.Key) })
+	driver.EachBatch(parts, parallel, func(part []contrib.GetRequest) bool {
 		responses, err := outbound.Call(ctx, s.Target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
 			// Some drivers need time for each unused unit of parallelism.
 			return get(ctx, part, contrib.BulkGetOpts{Parallelism: min(parallelism, len(part))})
@@ -91,8 +91,8 @@ func WriteAll[R write](ctx context.Context, s *Store, operation int, requests []
 		}
 		return !Unanswered(err) && !errors.Is(err, admission.ErrBusy) && ctx.Err() == nil
 	}
-	for _, round := range batch.Rounds(requests) {
-		if !batch.Each(batch.Cut(round, s.Can.Batches.Writes, s.Can.Batches.Bytes, sizeOf), s.Can.Batches.Parallel, sendPart) {
+	for _, round := range driver.BatchRounds(requests) {
+		if !driver.EachBatch(driver.CutBatches(round, s.Can.Batches.Writes, s.Can.Batches.Bytes, sizeOf), s.Can.Batches.Parallel, sendPart) {
 			break
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
@@ -45,7 +45,7 @@ func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 	}
 	found := make([]*rawrow.Row, len(keys))
 	// A response names only its key, and one key can be in several partitions.
-	for _, round := range batch.Rounds(reads) {
+	for _, round := range driver.BatchRounds(reads) {
 		requests := make([]contrib.GetRequest, len(round))
 		position := make(map[string]int, len(round))
 		for i, read := range round {

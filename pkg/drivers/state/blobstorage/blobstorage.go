@@ -17,7 +17,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
@@ -31,7 +31,7 @@ type libraryStore interface {
 type store struct {
 	libraryStore
 	state.BulkStore
-	batch.OneByOne
+	driver.OneByOne
 
 	dropsPrefix bool
 	settings    struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/gocql/gocql"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
@@ -38,7 +38,7 @@ const (
 type store struct {
 	state.BulkStore
 	keyrule.Rule
-	batch.OneByOne // the requests share connections; a batch across partitions would only load its coordinator
+	driver.OneByOne // the requests share connections; a batch across partitions would only load its coordinator
 
 	sessions *reopen.Client[*gocql.Session]
 	table    string // with its keyspace

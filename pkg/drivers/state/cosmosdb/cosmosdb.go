@@ -26,7 +26,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
@@ -139,10 +139,10 @@ func partitionOf(key string, md map[string]string) (string, error) {
 	return key, nil
 }
 
-// BatchLimits implements batch.Limiter. The service has batches of writes only within a partition, and each key has its own
+// BatchLimits implements driver.BatchLimiter. The service has batches of writes only within a partition, and each key has its own
 // by default. A read is a query, whose size it limits.
-func (*store) BatchLimits() batch.Limits {
-	return batch.Limits{Writes: 1, Bytes: 128 << 10, Parallel: batch.OneByOne{}.BatchLimits().Parallel}
+func (*store) BatchLimits() driver.BatchLimits {
+	return driver.BatchLimits{Writes: 1, Bytes: 128 << 10, Parallel: driver.OneByOne{}.BatchLimits().Parallel}
 }
 
 // HasDefaultTTL tells the building block that a container can have a time to live for all its values.

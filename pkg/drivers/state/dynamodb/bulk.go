@@ -11,14 +11,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // What a batch cannot do goes into single requests: writes with a condition, the entries that the service leaves
 // unprocessed, and those of a batch that it refuses.
 
-// BatchLimits implements batch.Limiter with the limits of the service.
-func (*store) BatchLimits() batch.Limits { return batch.Limits{Reads: 100, Writes: 25, Parallel: 8} }
+// BatchLimits implements driver.BatchLimiter with the limits of the service.
+func (*store) BatchLimits() driver.BatchLimits {
+	return driver.BatchLimits{Reads: 100, Writes: 25, Parallel: 8}
+}
 
 // isRefused reports whether single requests can work where a batch has failed. Batches need permissions of their own,
 // which Dapr does not, and one invalid entry fails all.

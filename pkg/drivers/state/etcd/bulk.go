@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
-// BatchLimits implements batch.Limiter. A batch is a transaction, and each of its writes is a nested one, whose
+// BatchLimits implements driver.BatchLimiter. A batch is a transaction, and each of its writes is a nested one, whose
 // operation counts too.
-func (s *Store) BatchLimits() batch.Limits {
+func (s *Store) BatchLimits() driver.BatchLimits {
 	entries := max(s.settings.MaxTxnOps-1, 1)
-	return batch.Limits{Reads: entries, Writes: entries, Bytes: 1 << 20, Parallel: 4}
+	return driver.BatchLimits{Reads: entries, Writes: entries, Bytes: 1 << 20, Parallel: 4}
 }
 
 // exceedsLimit reports whether the server has refused a batch for its size. Its limits can be lower than ours.

@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 )
@@ -24,7 +24,7 @@ const maxValue = 1_048_487
 
 type store struct {
 	*library.Firestore
-	batch.OneByOne
+	driver.OneByOne
 
 	settings struct{ NoIndex bool }
 }

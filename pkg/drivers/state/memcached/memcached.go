@@ -10,7 +10,7 @@ import (
 	library "github.com/dapr/components-contrib/state/memcached"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
@@ -20,7 +20,7 @@ type store struct {
 	// Memcached only names the features and the settings. It is not connected.
 	*library.Memcached
 	keyrule.Rule
-	batch.OneByOne
+	driver.OneByOne
 
 	log       logger.Logger
 	connected *reopen.Client[*servers]

@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	library "github.com/dapr/components-contrib/state/memcached"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
@@ -30,7 +30,7 @@ type servers struct {
 func serversOf(d state.Store) (*servers, error) {
 	s := &servers{Store: d, selector: *selectorField.Of(d), idle: map[string]chan net.Conn{}}
 	return s, s.selector.Each(func(server net.Addr) error {
-		s.idle[server.String()] = make(chan net.Conn, batch.OneByOne{}.BatchLimits().Parallel)
+		s.idle[server.String()] = make(chan net.Conn, driver.OneByOne{}.BatchLimits().Parallel)
 		return nil
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
@@ -29,7 +29,7 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 		return nil, nil
 	}
 	var all []sqlstate.Row
-	for _, keys := range batch.Cut(sqlstate.Keys(r), maxRows, s.maxBytes(), func(key *string) int { return len(*key) + rowOverhead }) {
+	for _, keys := range driver.CutBatches(sqlstate.Keys(r), maxRows, s.maxBytes(), func(key *string) int { return len(*key) + rowOverhead }) {
 		rows, err := s.rows(ctx, keys)
 		if err != nil {
 			return nil, err

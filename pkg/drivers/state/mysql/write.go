@@ -12,7 +12,7 @@ import (
 	client "github.com/go-sql-driver/mysql"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
@@ -96,8 +96,8 @@ func (t table) attempt(ctx context.Context, writes []sqlstate.Write, allOrNone, 
 		steps[i] = step{Write: &writes[i], index: i, checked: writes[i].ETag != "" || writes[i].Create && lockNew}
 	}
 	var parts [][]step
-	for _, round := range batch.Rounds(steps) {
-		parts = append(parts, batch.Cut(round, maxRows, t.maxBytes(), func(s *step) int { return sizeOf(s.Write) })...)
+	for _, round := range driver.BatchRounds(steps) {
+		parts = append(parts, driver.CutBatches(round, maxRows, t.maxBytes(), func(s *step) int { return sizeOf(s.Write) })...)
 	}
 	needsOthers := func(s step) bool { return s.checked || s.verb() != steps[0].verb() }
 	if len(parts) == 1 && !slices.ContainsFunc(steps, needsOthers) { // one statement is a transaction

@@ -10,7 +10,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 )
 
@@ -28,7 +28,7 @@ func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, _ state
 // command that is refused is sent again after the others.
 func writeEach[R state.StateRequest](ctx context.Context, s *Store, requests []R, convert func(*R) (write, error)) error {
 	var errs []error
-	for _, round := range batch.Rounds(requests) {
+	for _, round := range driver.BatchRounds(requests) {
 		entries := make([]*entry, 0, len(round))
 		strong := false
 		for i := range round {

@@ -12,7 +12,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 )
 
@@ -32,9 +32,9 @@ func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, _ state
 	return writeEach(ctx, s, r, deleteOperation)
 }
 
-// BatchLimits implements batch.Limiter. A batch is one transaction.
-func (*Store) BatchLimits() batch.Limits {
-	return batch.Limits{Writes: maxGroupOperations, Bytes: maxGroupBytes}
+// BatchLimits implements driver.BatchLimiter. A batch is one transaction.
+func (*Store) BatchLimits() driver.BatchLimits {
+	return driver.BatchLimits{Writes: maxGroupOperations, Bytes: maxGroupBytes}
 }
 
 // writeEach executes the requests in one commit. Each has its own result.

@@ -27,7 +27,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
@@ -130,9 +130,9 @@ func (s *store) readsInBulk() bool {
 	return !s.onlyText && s.settings.KeyType != string(v1.UUIDKeyType)
 }
 
-// BatchLimits implements batch.Limiter. Each write is a call of a stored procedure, and needs a connection.
-func (s *store) BatchLimits() batch.Limits {
-	limits := batch.Limits{Writes: 1, Parallel: 10}
+// BatchLimits implements driver.BatchLimiter. Each write is a call of a stored procedure, and needs a connection.
+func (s *store) BatchLimits() driver.BatchLimits {
+	limits := driver.BatchLimits{Writes: 1, Parallel: 10}
 	if !s.readsInBulk() {
 		limits.Reads = 1
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/dapr/components-contrib/state/utils"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -113,7 +113,7 @@ func (w Writer) SaveAll(ctx context.Context, writes []Write) error {
 
 func bulk[R state.TransactionalStateOperation](ctx context.Context, w Writer, requests []R) error {
 	var errs []error
-	for _, round := range batch.Rounds(requests) {
+	for _, round := range driver.BatchRounds(requests) {
 		writes := make([]Write, 0, len(round))
 		for _, r := range round {
 			write, err := w.Prepare(ctx, r)

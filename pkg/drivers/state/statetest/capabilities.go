@@ -6,7 +6,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
 )
 
 // Capabilities returns whether a driver has each capability that the block looks for, by its name. The driver's features
@@ -18,7 +17,7 @@ func Capabilities(d contrib.Store) map[string]bool {
 		has[field.Name] = !value.IsZero()
 	}
 	// The values of these limits can depend on the settings, so it only counts that the driver declares them.
-	_, has["Batches"] = d.(batch.Limiter)
+	_, has["Batches"] = d.(driver.BatchLimiter)
 	_, has["MaxOperations"] = d.(contrib.TransactionalStoreMultiMaxSize)
 	delete(has, "Features")
 	for _, feature := range found.Features {

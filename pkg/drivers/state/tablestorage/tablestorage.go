@@ -22,7 +22,7 @@ import (
 	library "github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
@@ -43,7 +43,7 @@ const (
 
 type store struct {
 	*library.StateStore
-	batch.OneByOne
+	driver.OneByOne
 }
 
 // New returns a store. Call Init before other methods.

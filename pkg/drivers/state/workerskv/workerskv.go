@@ -11,14 +11,14 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/batch"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
 
 type store struct {
 	*library.CFWorkersKV
-	batch.OneByOne
+	driver.OneByOne
 }
 
 // New returns a store. Call Init before other methods.
