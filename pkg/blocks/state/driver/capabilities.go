@@ -8,7 +8,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/jsonquery"
@@ -37,7 +36,7 @@ type Capabilities struct {
 	Querier       contrib.Querier
 	Lister        contrib.KeysLiker
 	ListsByPrefix bool // see PrefixLister
-	KeyScanner    keyscan.Scanner
+	KeyScanner    KeyScanner
 
 	// Actors and workflows
 
@@ -80,7 +79,7 @@ func Inspect(d contrib.Store) *Capabilities {
 		Finder:        as[jsonquery.Finder](d),
 		Lister:        as[contrib.KeysLiker](d),
 		ListsByPrefix: is[PrefixLister](d),
-		KeyScanner:    as[keyscan.Scanner](d),
+		KeyScanner:    as[KeyScanner](d),
 
 		UniqueETagger: as[UniqueETagger](d),
 		ETagPredictor: as[ETagPredictor](d),

@@ -9,7 +9,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -43,7 +43,7 @@ func (s *Store) Keys(ctx context.Context, r KeysRequest) (KeysPage, error) {
 
 // KeysOnDemand lists keys without the store's prefix.
 func (s *Store) KeysOnDemand(ctx context.Context, r KeysRequest) (KeysPage, error) {
-	stored, err := s.listStored(ctx, keyscan.Request{Prefix: s.Prefix + r.Prefix, Token: r.Token, Limit: r.Limit})
+	stored, err := s.listStored(ctx, driver.ScanRequest{Prefix: s.Prefix + r.Prefix, Token: r.Token, Limit: r.Limit})
 	if err != nil {
 		return KeysPage{}, err
 	}
@@ -62,38 +62,38 @@ func (s *Store) CanList() bool { return s.Can.Lister != nil || s.Can.KeyScanner 
 
 // listStored lists whole keys as the database has them. It may start an expensive scan, so it is only for a user's
 // command.
-func (s *Store) listStored(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+func (s *Store) listStored(ctx context.Context, r driver.ScanRequest) (driver.ScanPage, error) {
 	if !s.CanList() {
-		return keyscan.Page{}, stateerr.NoKeys(s.Name)
+		return driver.ScanPage{}, stateerr.NoKeys(s.Name)
 	}
 	// A valid prefix may end with a character that cannot end a key, such as a space.
 	if err := s.checkKey(r.Prefix); err != nil && s.checkKey(r.Prefix+"a") != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
-	page, err := outbound.Call(ctx, s.Target, OpKeys, func(ctx context.Context) (keyscan.Page, error) {
+	page, err := outbound.Call(ctx, s.Target, OpKeys, func(ctx context.Context) (driver.ScanPage, error) {
 		if s.Can.Lister == nil {
 			return s.Can.KeyScanner.ScanKeys(ctx, r)
 		}
 		return s.keysLike(ctx, r)
 	})
 	if err != nil {
-		return keyscan.Page{}, stateerr.Keys(s.Name, err)
+		return driver.ScanPage{}, stateerr.Keys(s.Name, err)
 	}
 	// Some databases ignore the case of letters.
-	page.Keys = slices.DeleteFunc(page.Keys, func(key keyscan.Key) bool { return !strings.HasPrefix(key.Name, r.Prefix) })
+	page.Keys = slices.DeleteFunc(page.Keys, func(key driver.ScannedKey) bool { return !strings.HasPrefix(key.Name, r.Prefix) })
 	return page, nil
 }
 
-func (s *Store) keysLike(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+func (s *Store) keysLike(ctx context.Context, r driver.ScanRequest) (driver.ScanPage, error) {
 	request := contrib.KeysLikeRequest{Pattern: LikePrefix(r.Prefix), PageSize: new(uint32(r.Limit))}
 	if r.Token != "" {
 		request.ContinuationToken = &r.Token
 	}
 	response, err := s.Can.Lister.KeysLike(ctx, &request)
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
-	page := keyscan.Page{Keys: make([]keyscan.Key, len(response.Keys)), Token: Deref(response.ContinuationToken)}
+	page := driver.ScanPage{Keys: make([]driver.ScannedKey, len(response.Keys)), Token: Deref(response.ContinuationToken)}
 	for i, name := range response.Keys {
 		page.Keys[i].Name = name
 	}

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
@@ -114,7 +114,7 @@ func (c *RowScan) rowsOfReader(ctx context.Context, reader rawrow.Reader, visit 
 // Keys is Rows without values.
 func (c *RowScan) Keys(ctx context.Context, visit func([]AppRow) error) error {
 	return c.pages(ctx, visit, func(prefix, token string) ([]rawrow.Row, string, error) {
-		page, err := c.Store.listStored(ctx, keyscan.Request{Prefix: prefix, Token: token, Limit: ScanPage})
+		page, err := c.Store.listStored(ctx, driver.ScanRequest{Prefix: prefix, Token: token, Limit: ScanPage})
 		rows := make([]rawrow.Row, len(page.Keys))
 		for i, key := range page.Keys {
 			rows[i] = rawrow.Row{Key: key.Name, Partition: key.Partition}

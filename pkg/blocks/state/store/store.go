@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -94,7 +93,7 @@ func (s *Store) Connect(ctx context.Context, drivers *component.Registry[contrib
 	s.Can = driver.Inspect(s.Driver)
 	s.Shared = s.Shared || s.Can.DropsPrefix
 	if s.Can.KeyScanner != nil {
-		if s.Can.KeyScanner, err = keyscan.Sealed(s.Can.KeyScanner); err != nil {
+		if s.Can.KeyScanner, err = driver.SealedScanner(s.Can.KeyScanner); err != nil {
 			component.CloseFailed(s.Driver)
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	v1 "github.com/dapr/components-contrib/state/azure/blobstorage/v1"
 	v2 "github.com/dapr/components-contrib/state/azure/blobstorage/v2"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
@@ -16,8 +16,8 @@ import (
 var clientField = unexported.Declare[*container.Client]("containerClient",
 	unexported.MadeBy(v1.NewAzureBlobStorageStore), unexported.MadeBy(v2.NewAzureBlobStorageStore))
 
-// ScanKeys implements keyscan.Scanner. In version v1, every blob belongs to every app.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
+// ScanKeys implements driver.KeyScanner. In version v1, every blob belongs to every app.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, _ error) {
 	options := &container.ListBlobsFlatOptions{Prefix: &r.Prefix, MaxResults: new(int32(r.Limit))}
 	dropped := ""
 	if app, rest, ok := strings.Cut(r.Prefix, "||"); ok && s.dropsPrefix {
@@ -29,7 +29,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	client := *clientField.Of(s.libraryStore)
 	response, err := client.NewListBlobsFlatPager(options).NextPage(watchhttp.Context(ctx))
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
 	if response.NextMarker != nil {
 		page.Token = *response.NextMarker
@@ -39,7 +39,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	}
 	for _, blob := range response.Segment.BlobItems {
 		if ofV2 := strings.Contains(*blob.Name, "||"); !ofV2 || !s.dropsPrefix {
-			page.Keys = append(page.Keys, keyscan.Key{Name: dropped + *blob.Name})
+			page.Keys = append(page.Keys, driver.ScannedKey{Name: dropped + *blob.Name})
 		}
 	}
 	return page, nil

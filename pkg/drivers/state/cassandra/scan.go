@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocql/gocql"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // A query reads past each expired or deleted row until its page is full, and the server aborts it after 100,000 such
@@ -39,11 +39,11 @@ func (p position) token() string {
 	return string(text)
 }
 
-// ScanKeys implements keyscan.Scanner. The table is ordered by the hashes of its keys, so the server cannot select a prefix.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+// ScanKeys implements driver.KeyScanner. The table is ordered by the hashes of its keys, so the server cannot select a prefix.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (driver.ScanPage, error) {
 	at, err := s.positionOf(ctx, r.Token)
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
 	if at.Ranges == 0 {
 		page, err := s.scanTable(ctx, at, r.Limit)
@@ -59,7 +59,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (keyscan.Page, 
 	tooMuch := isAborted(err) || errors.Is(err, context.DeadlineExceeded)
 	if tooMuch && canSplit {
 		at.Ranges *= splitFactor
-		return keyscan.Page{Token: at.token()}, nil
+		return driver.ScanPage{Token: at.token()}, nil
 	}
 	return page, explain(err)
 }
@@ -79,16 +79,16 @@ func (s *store) positionOf(ctx context.Context, token string) (at position, err 
 }
 
 // scanRange returns the first keys of the range that begins at a position. Keys with the same hash share a page.
-func (s *store) scanRange(ctx context.Context, at position, limit int) (page keyscan.Page, err error) {
+func (s *store) scanRange(ctx context.Context, at position, limit int) (page driver.ScanPage, err error) {
 	rest := math.MaxInt64 - uint64(at.From) // The distance needs all 64 bits, and both conversions wrap around.
 	last := at.From + int64(min(rest, math.MaxUint64/at.Ranges))
 	err = s.query(ctx, func(q *gocql.Query) error {
-		page = keyscan.Page{}
+		page = driver.ScanPage{}
 		if last < math.MaxInt64 {
 			page.Token = position{From: last + 1, Ranges: at.Ranges}.token()
 		}
 		rows := q.Consistency(s.completeRead).PageSize(limit + 1).Prefetch(0).Iter()
-		var key keyscan.Key
+		var key driver.ScannedKey
 		var hash, previous int64
 		for rows.Scan(&hash, &key.Name) {
 			if len(page.Keys) >= limit && hash != previous {
@@ -103,14 +103,14 @@ func (s *store) scanRange(ctx context.Context, at position, limit int) (page key
 	return page, err
 }
 
-func (s *store) scanTable(ctx context.Context, at position, limit int) (page keyscan.Page, err error) {
+func (s *store) scanTable(ctx context.Context, at position, limit int) (page driver.ScanPage, err error) {
 	err = s.query(ctx, func(q *gocql.Query) error {
-		page = keyscan.Page{}
+		page = driver.ScanPage{}
 		rows := q.Consistency(s.completeRead).PageSize(limit).PageState(at.PageState).Iter()
 		if next := rows.PageState(); len(next) > 0 {
 			page.Token = position{PageState: next}.token()
 		}
-		var key keyscan.Key
+		var key driver.ScannedKey
 		for rows.Scan(&key.Name) {
 			page.Keys = append(page.Keys, key)
 		}

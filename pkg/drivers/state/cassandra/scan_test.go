@@ -7,7 +7,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -29,7 +29,7 @@ func TestAScanWithoutRangesFollowsTheServersPages(t *testing.T) {
 	var got []string
 	for _, size := range []int{2, 2, 1} {
 		require.NotEmpty(t, token)
-		page, err := s.ScanKeys(t.Context(), keyscan.Request{Limit: 2, Token: token})
+		page, err := s.ScanKeys(t.Context(), driver.ScanRequest{Limit: 2, Token: token})
 		require.NoError(t, err)
 		require.Len(t, page.Keys, size)
 		for _, key := range page.Keys {

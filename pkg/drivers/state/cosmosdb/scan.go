@@ -7,13 +7,13 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 const selectKeys = "SELECT d.id, d.partitionKey, d.ttl, d._ts FROM d WHERE STARTSWITH(d.id, @prefix)"
 
-// ScanKeys implements keyscan.Scanner. It queries all partitions, with the consistency of the account.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
+// ScanKeys implements driver.KeyScanner. It queries all partitions, with the consistency of the account.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, _ error) {
 	options := &azcosmos.QueryOptions{
 		QueryParameters: []azcosmos.QueryParameter{{Name: "@prefix", Value: r.Prefix}}, PageSizeHint: int32(min(r.Limit, maxPage)),
 	}
@@ -22,17 +22,17 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	}
 	response, err := s.container.NewQueryItemsPager(selectKeys, everyPartition(), options).NextPage(ctx)
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
 	for _, item := range response.Items {
 		var d document
 		if err := json.Unmarshal(item, &d); err != nil {
-			return keyscan.Page{}, fmt.Errorf("the document %q is not that of a state store: %w", d.Key, err)
+			return driver.ScanPage{}, fmt.Errorf("the document %q is not that of a state store: %w", d.Key, err)
 		}
 		if s.isExpired(&d) {
 			continue
 		}
-		key := keyscan.Key{Name: d.Key}
+		key := driver.ScannedKey{Name: d.Key}
 		if d.Partition != d.Key {
 			key.Partition = d.Partition
 		}

@@ -7,11 +7,11 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
-// ScanKeys implements keyscan.Scanner. The service reads and bills all items of the table, and then filters them.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+// ScanKeys implements driver.KeyScanner. The service reads and bills all items of the table, and then filters them.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (driver.ScanPage, error) {
 	scan := &dynamodb.ScanInput{
 		TableName: &s.table, ConsistentRead: new(true), Limit: new(int32(r.Limit)),
 		ProjectionExpression: new("#key"), ExpressionAttributeNames: map[string]string{"#key": s.keyName},
@@ -35,14 +35,14 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (keyscan.Page, 
 	}
 	response, err := s.client.Scan(ctx, scan)
 	if hasCode(err, "AccessDeniedException") {
-		return keyscan.Page{}, fmt.Errorf("grant the permission dynamodb:Scan on the table %s: %w", s.table, err)
+		return driver.ScanPage{}, fmt.Errorf("grant the permission dynamodb:Scan on the table %s: %w", s.table, err)
 	}
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
-	page := keyscan.Page{Token: textOf(response.LastEvaluatedKey[s.keyName])}
+	page := driver.ScanPage{Token: textOf(response.LastEvaluatedKey[s.keyName])}
 	for _, item := range response.Items {
-		page.Keys = append(page.Keys, keyscan.Key{Name: textOf(item[s.keyName])})
+		page.Keys = append(page.Keys, driver.ScannedKey{Name: textOf(item[s.keyName])})
 	}
 	return page, nil
 }

@@ -7,7 +7,7 @@ import (
 	"cloud.google.com/go/datastore"
 	library "github.com/dapr/components-contrib/state/gcp/firestore"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -16,8 +16,8 @@ var (
 	clientField = unexported.Declare[*datastore.Client]("client", unexported.Type[library.Firestore]())
 )
 
-// ScanKeys implements keyscan.Scanner. A token is the last key of its page.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
+// ScanKeys implements driver.KeyScanner. A token is the last key of its page.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, _ error) {
 	kind := *kindField.Of(s.Firestore)
 	query := datastore.NewQuery(kind).KeysOnly().Order("__key__").Limit(r.Limit)
 	if r.Token != "" {
@@ -28,10 +28,10 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	}
 	keys, err := (*clientField.Of(s.Firestore)).GetAll(ctx, query, nil)
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
 	for _, key := range keys {
-		page.Keys = append(page.Keys, keyscan.Key{Name: key.Name})
+		page.Keys = append(page.Keys, driver.ScannedKey{Name: key.Name})
 	}
 	if len(keys) == r.Limit && strings.HasPrefix(keys[r.Limit-1].Name, r.Prefix) {
 		page.Token = keys[r.Limit-1].Name

@@ -22,8 +22,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/natsconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 )
@@ -43,7 +43,7 @@ type store struct {
 	settings settings
 	conn     *nats.Conn
 	bucket   jetstream.KeyValue
-	pager    keyscan.Pager
+	pager    driver.KeyPager
 	risks    *serverrisk.Watcher
 	// requests has the *context.CancelCauseFunc of each running request as a key.
 	requests sync.Map

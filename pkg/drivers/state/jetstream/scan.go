@@ -8,11 +8,11 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
-// ScanKeys implements keyscan.Scanner.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, err error) {
+// ScanKeys implements driver.KeyScanner.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, err error) {
 	err = s.request(ctx, func(ctx context.Context) (err error) {
 		page, err = s.pager.Page(ctx, r, s.dump)
 		return err
@@ -20,7 +20,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	return page, err
 }
 
-// dump is a keyscan.Dump. The client's ListKeys does not tell a complete list from an interrupted one.
+// dump is a driver.KeyDump. The client's ListKeys does not tell a complete list from an interrupted one.
 //
 // A stored dot can stand for "||" or for itself. After the app's prefix it is a dot, because the store has no actors.
 func (s *store) dump(ctx context.Context, prefix string, visit func(string)) error {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
 )
 
@@ -24,7 +23,7 @@ type store struct {
 
 	log       logger.Logger
 	connected *reopen.Client[*servers]
-	pager     keyscan.Pager
+	pager     driver.KeyPager
 }
 
 // New returns a store. Call Init before other methods.

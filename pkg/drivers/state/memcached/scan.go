@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -24,8 +24,8 @@ const busyPause = 50 * time.Millisecond
 
 var errBusy = errors.New("the server's crawler is busy: try again")
 
-// ScanKeys implements keyscan.Scanner.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, err error) {
+// ScanKeys implements driver.KeyScanner.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, err error) {
 	err = s.connected.Do(ctx, mayBeLost, func(d *servers) (err error) {
 		page, err = s.pager.Page(ctx, r, d.dump)
 		return err
@@ -33,7 +33,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	return page, err
 }
 
-// dump is a keyscan.Dump.
+// dump is a driver.KeyDump.
 func (s *servers) dump(ctx context.Context, _ string, visit func(string)) error {
 	return s.selector.Each(func(server net.Addr) error {
 		for {

@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/dapr/components-contrib/state/sqlserver"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -17,18 +17,18 @@ var (
 	metadataTableField = unexported.Declare[string]("metadata.MetadataTableName", versions...)
 )
 
-// ScanKeys implements keyscan.Scanner. A token is the last key of its page.
-func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
+// ScanKeys implements driver.KeyScanner. A token is the last key of its page.
+func (s *store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, _ error) {
 	query, args := s.selectKeys(r)
 	rows, err := s.writes.QueryContext(ctx, query, args...)
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
 	defer rows.Close()
 	for rows.Next() {
-		var key keyscan.Key
+		var key driver.ScannedKey
 		if err := rows.Scan(&key.Name); err != nil {
-			return keyscan.Page{}, err
+			return driver.ScanPage{}, err
 		}
 		if s.settings.KeyType == string(v1.UUIDKeyType) { // The server prints a UUID in upper case, unlike most libraries.
 			key.Name = strings.ToLower(key.Name)
@@ -42,7 +42,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 }
 
 // selectKeys returns the query for a page.
-func (s *store) selectKeys(r keyscan.Request) (query string, args []any) {
+func (s *store) selectKeys(r driver.ScanRequest) (query string, args []any) {
 	query = "SELECT TOP (@limit) CONVERT(NVARCHAR(4000), [Key]) FROM " + s.table +
 		" WHERE ([ExpireDate] IS NULL OR [ExpireDate] > GETDATE())"
 	args = []any{sql.Named("limit", r.Limit)}

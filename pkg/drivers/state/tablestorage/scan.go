@@ -7,7 +7,7 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/data/aztables"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
 
@@ -18,8 +18,8 @@ const (
 	noRowKey = "_dapr_empty_row_key_value_"
 )
 
-// ScanKeys implements keyscan.Scanner. It reads the app's partition, or the whole table if the keys have no prefix.
-func (s store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
+// ScanKeys implements driver.KeyScanner. It reads the app's partition, or the whole table if the keys have no prefix.
+func (s store) ScanKeys(ctx context.Context, r driver.ScanRequest) (page driver.ScanPage, _ error) {
 	options := &aztables.ListEntitiesOptions{Select: new("PartitionKey,RowKey"), Top: new(int32(min(r.Limit, maxPage)))}
 	if partition, _, ok := strings.Cut(r.Prefix, "||"); ok {
 		options.Filter = new("PartitionKey eq '" + strings.ReplaceAll(stored(partition), "'", "''") + "'")
@@ -27,25 +27,25 @@ func (s store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Pa
 	if r.Token != "" {
 		var next [2]*string
 		if err := json.Unmarshal([]byte(r.Token), &next); err != nil {
-			return keyscan.Page{}, err
+			return driver.ScanPage{}, err
 		}
 		options.NextPartitionKey, options.NextRowKey = next[0], next[1]
 	}
 	pages := (*clientField.Of(s.StateStore)).NewListEntitiesPager(options)
 	response, err := pages.NextPage(watchhttp.Context(ctx))
 	if err != nil {
-		return keyscan.Page{}, err
+		return driver.ScanPage{}, err
 	}
 	for _, data := range response.Entities {
 		var entity struct{ PartitionKey, RowKey string }
 		if err := json.Unmarshal(data, &entity); err != nil {
-			return keyscan.Page{}, err
+			return driver.ScanPage{}, err
 		}
 		name := entity.PartitionKey
 		if entity.RowKey != "" && entity.RowKey != noRowKey {
 			name += "||" + entity.RowKey
 		}
-		page.Keys = append(page.Keys, keyscan.Key{Name: strings.ReplaceAll(name, "''", "'")}) // See stored.
+		page.Keys = append(page.Keys, driver.ScannedKey{Name: strings.ReplaceAll(name, "''", "'")}) // See stored.
 	}
 	if !pages.More() {
 		return page, nil

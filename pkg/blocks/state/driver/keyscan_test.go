@@ -1,4 +1,4 @@
-package keyscan_test
+package driver_test
 
 import (
 	"context"
@@ -10,18 +10,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyscan"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
-// database is a Scanner that can only dump its keys.
+// database is a KeyScanner that can only dump its keys.
 type database struct {
 	keys  []string
 	err   error // ends each dump
 	dumps int
-	pager keyscan.Pager
+	pager driver.KeyPager
 }
 
-func (d *database) ScanKeys(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+func (d *database) ScanKeys(ctx context.Context, r driver.ScanRequest) (driver.ScanPage, error) {
 	return d.pager.Page(ctx, r, func(_ context.Context, _ string, visit func(string)) error {
 		d.dumps++
 		for _, key := range slices.Backward(d.keys) {
@@ -31,7 +31,7 @@ func (d *database) ScanKeys(ctx context.Context, r keyscan.Request) (keyscan.Pag
 	})
 }
 
-func scan(t *testing.T, s keyscan.Scanner, r keyscan.Request) (names []string, token string) {
+func scan(t *testing.T, s driver.KeyScanner, r driver.ScanRequest) (names []string, token string) {
 	t.Helper()
 	page, err := s.ScanKeys(t.Context(), r)
 	require.NoError(t, err)
@@ -50,7 +50,7 @@ func TestPagerDumpsOncePerWindow(t *testing.T) {
 	var got []string
 	for token, more := "", true; more; more = token != "" {
 		var names []string
-		names, token = scan(t, d, keyscan.Request{Prefix: "b", Token: token, Limit: 999})
+		names, token = scan(t, d, driver.ScanRequest{Prefix: "b", Token: token, Limit: 999})
 		got = append(got, names...)
 	}
 	require.True(t, slices.Equal(want, got), "%d keys", len(got))
@@ -61,7 +61,7 @@ func TestPagerServesInterleavedListings(t *testing.T) {
 	d := &database{keys: []string{"a1", "a2", "a3", "a4", "b1", "b2"}}
 	next := func(prefix, token, want string) {
 		t.Helper()
-		names, _ := scan(t, d, keyscan.Request{Prefix: prefix, Token: token, Limit: 1})
+		names, _ := scan(t, d, driver.ScanRequest{Prefix: prefix, Token: token, Limit: 1})
 		require.Equal(t, []string{want}, names)
 	}
 	next("b", "", "b1")
@@ -72,20 +72,20 @@ func TestPagerServesInterleavedListings(t *testing.T) {
 	next("a", "", "a0")
 
 	d.err = io.ErrUnexpectedEOF
-	_, err := d.ScanKeys(t.Context(), keyscan.Request{Limit: 1})
+	_, err := d.ScanKeys(t.Context(), driver.ScanRequest{Limit: 1})
 	require.ErrorIs(t, err, d.err)
 }
 
 func TestSealedTokens(t *testing.T) {
-	s, err := keyscan.Sealed(&database{keys: []string{"private1", "private2"}})
+	s, err := driver.SealedScanner(&database{keys: []string{"private1", "private2"}})
 	require.NoError(t, err)
-	_, token := scan(t, s, keyscan.Request{Limit: 1})
+	_, token := scan(t, s, driver.ScanRequest{Limit: 1})
 	decoded, _ := base64.RawURLEncoding.DecodeString(token)
 	require.NotContains(t, token+string(decoded), "private")
-	names, last := scan(t, s, keyscan.Request{Token: token, Limit: 1})
+	names, last := scan(t, s, driver.ScanRequest{Token: token, Limit: 1})
 	require.Equal(t, []string{"private2"}, names)
 	require.Empty(t, last)
-	for _, r := range []keyscan.Request{{Token: "?"}, {Token: "AA"}, {Token: token[4:]}, {Token: token, Prefix: "p"}} {
+	for _, r := range []driver.ScanRequest{{Token: "?"}, {Token: "AA"}, {Token: token[4:]}, {Token: token, Prefix: "p"}} {
 		_, err := s.ScanKeys(t.Context(), r)
 		require.ErrorContains(t, err, "list again")
 	}

@@ -1,4 +1,4 @@
-package keyscan
+package driver
 
 import (
 	"context"
@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// maxWindow is how many keys a Pager keeps in memory. A longer listing reads all of the database's keys again
+	// maxWindow is how many keys a KeyPager keeps in memory. A longer listing reads all of the database's keys again
 	// for each further window.
 	maxWindow = 100_000
-	// keepWindow is how long a Pager keeps these keys after the last request for a page.
+	// keepWindow is how long a KeyPager keeps these keys after the last request for a page.
 	keepWindow = time.Minute
 )
 
-// Dump calls visit for each key of a database, in any order. It may leave out the keys without the prefix.
-type Dump func(ctx context.Context, prefix string, visit func(key string)) error
+// KeyDump calls visit for each key of a database, in any order. It may leave out the keys without the prefix.
+type KeyDump func(ctx context.Context, prefix string, visit func(key string)) error
 
-// Pager makes sorted pages for a database that can only send all its keys at once. To bound its memory, it keeps a
+// KeyPager makes sorted pages for a database that can only send all its keys at once. To bound its memory, it keeps a
 // window of the next keys, and requests another dump when the pages have passed that window. The zero value is ready
 // for concurrent use.
-type Pager struct {
+type KeyPager struct {
 	mu     sync.Mutex // is held during a dump, so that an older window never replaces a newer one
 	window window
 	expiry *time.Timer
@@ -35,13 +35,13 @@ type window struct {
 	more          bool // further keys follow
 }
 
-// Page does the work of Scanner.ScanKeys. A token is the last key of its page.
-func (p *Pager) Page(ctx context.Context, r Request, dump Dump) (page Page, err error) {
+// Page does the work of KeyScanner.ScanKeys. A token is the last key of its page.
+func (p *KeyPager) Page(ctx context.Context, r ScanRequest, dump KeyDump) (page ScanPage, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r.Token == "" || len(p.window.rest(r)) == 0 {
 		if p.window, err = readWindow(ctx, r, dump); err != nil {
-			return Page{}, err
+			return ScanPage{}, err
 		}
 	}
 	if p.expiry != nil {
@@ -49,7 +49,7 @@ func (p *Pager) Page(ctx context.Context, r Request, dump Dump) (page Page, err 
 	}
 	rest := p.window.rest(r)
 	for _, key := range rest[:min(len(rest), r.Limit)] {
-		page.Keys = append(page.Keys, Key{Name: key})
+		page.Keys = append(page.Keys, ScannedKey{Name: key})
 	}
 	if len(page.Keys) == len(rest) && !p.window.more {
 		p.window = window{}
@@ -60,14 +60,14 @@ func (p *Pager) Page(ctx context.Context, r Request, dump Dump) (page Page, err 
 	return page, nil
 }
 
-func (p *Pager) forget() {
+func (p *KeyPager) forget() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.window = window{}
 }
 
 // rest returns the keys that follow the request's token, or none if the window belongs to another listing.
-func (w *window) rest(r Request) []string {
+func (w *window) rest(r ScanRequest) []string {
 	if r.Prefix != w.prefix || r.Token < w.after {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (w *window) rest(r Request) []string {
 	return w.keys[next:]
 }
 
-func readWindow(ctx context.Context, r Request, dump Dump) (window, error) {
+func readWindow(ctx context.Context, r ScanRequest, dump KeyDump) (window, error) {
 	w := window{prefix: r.Prefix, after: r.Token}
 	err := dump(ctx, r.Prefix, func(key string) {
 		isBeyond := w.more && key > w.keys[maxWindow-1]

@@ -1,9 +1,4 @@
-// Package keyscan lists the keys of a store in which a listing is expensive: the database may read all its rows, bill
-// for them, or require a permission that reads and writes do not need.
-//
-// A driver for such a database implements Scanner in place of contrib.KeysLiker. The sidecar calls a KeysLiker in the
-// background, for example to recover workflows. It calls a Scanner only for a user's command.
-package keyscan
+package driver
 
 import (
 	"context"
@@ -15,8 +10,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 )
 
-// Request is a request for a page of keys.
-type Request struct {
+// This file lists the keys of a store in which a listing is expensive: the database may read all its rows, bill
+// for them, or require a permission that reads and writes do not need.
+//
+// A driver for such a database implements KeyScanner in place of contrib.KeysLiker. The sidecar calls a KeysLiker in the
+// background, for example to recover workflows. It calls a KeyScanner only for a user's command.
+
+// ScanRequest is a request for a page of keys.
+type ScanRequest struct {
 	// Prefix selects the stored keys that begin with it.
 	Prefix string
 	// Token is the token of the previous page. It is empty for the first page.
@@ -25,8 +26,8 @@ type Request struct {
 	Limit int
 }
 
-// Key identifies a row.
-type Key struct {
+// ScannedKey identifies a row.
+type ScannedKey struct {
 	// Name is the whole stored key.
 	Name string
 	// Partition is the metadata partitionKey that a read of the row needs, or "". Two rows can differ only in it.
@@ -34,31 +35,31 @@ type Key struct {
 }
 
 // Metadata returns the metadata that a read or a write of the row needs. It can be nil.
-func (k Key) Metadata() map[string]string {
+func (k ScannedKey) Metadata() map[string]string {
 	if k.Partition == "" {
 		return nil
 	}
 	return map[string]string{"partitionKey": k.Partition}
 }
 
-// Page has keys in the store's own order.
-type Page struct {
-	Keys []Key
+// ScanPage has keys in the store's own order.
+type ScanPage struct {
+	Keys []ScannedKey
 	// Token is for the next page. It is empty on the last page. A page without keys can have one.
 	Token string
 }
 
-// Scanner is a driver that lists its keys on demand.
-type Scanner interface {
+// KeyScanner is a driver that lists its keys on demand.
+type KeyScanner interface {
 	// ScanKeys returns a page of the keys that have not expired, with the strongest consistency that the database has.
 	// The page may also have keys with other prefixes, and its token may have any bytes. ScanKeys is called
 	// concurrently, and a retry repeats a token.
-	ScanKeys(ctx context.Context, r Request) (Page, error)
+	ScanKeys(ctx context.Context, r ScanRequest) (ScanPage, error)
 }
 
-// Sealed returns a Scanner with encrypted tokens, which only that Scanner accepts. A driver's token often contains the
+// SealedScanner returns a KeyScanner with encrypted tokens, which only that KeyScanner accepts. A driver's token often contains the
 // last key that the database has read, which can belong to another app.
-func Sealed(driver Scanner) (Scanner, error) {
+func SealedScanner(driver KeyScanner) (KeyScanner, error) {
 	key := make([]byte, 32)
 	rand.Read(key)
 	block, err := aes.NewCipher(key)
@@ -70,19 +71,19 @@ func Sealed(driver Scanner) (Scanner, error) {
 }
 
 type sealed struct {
-	driver Scanner
+	driver KeyScanner
 	aead   cipher.AEAD
 }
 
-// ScanKeys implements Scanner.
-func (s sealed) ScanKeys(ctx context.Context, r Request) (Page, error) {
+// ScanKeys implements KeyScanner.
+func (s sealed) ScanKeys(ctx context.Context, r ScanRequest) (ScanPage, error) {
 	if r.Token != "" {
 		token, err := base64.RawURLEncoding.DecodeString(r.Token)
 		if err == nil {
 			token, err = s.aead.Open(nil, nil, token, []byte(r.Prefix))
 		}
 		if err != nil {
-			return Page{}, keyrule.Errorf("a token is valid only with the same prefix and sidecar, until the component reloads: list again without one")
+			return ScanPage{}, keyrule.Errorf("a token is valid only with the same prefix and sidecar, until the component reloads: list again without one")
 		}
 		r.Token = string(token)
 	}
