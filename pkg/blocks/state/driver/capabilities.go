@@ -8,7 +8,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/jsonquery"
 )
@@ -51,13 +50,13 @@ type Capabilities struct {
 
 	// Exports, imports and re-encryption
 
-	RowReader      rawrow.Reader
-	Snapshotter    rawrow.Snapshotter
-	RowWriter      rawrow.Writer
-	ValueChecker   rawrow.ValueChecker
-	WriteChecker   rawrow.WriteChecker
-	KeyFolder      rawrow.KeyFolder
-	DocumentWriter rawrow.DocumentWriter
+	RowReader      RowReader
+	Snapshotter    Snapshotter
+	RowWriter      RowWriter
+	ValueChecker   ValueChecker
+	WriteChecker   WriteChecker
+	KeyFolder      KeyFolder
+	DocumentWriter DocumentWriter
 	HasPartitions  bool // one key can be in several partitions
 	// ComparesValues says that the driver takes the metadata keyusage.ExpectedValue. No other driver gets it, because a
 	// driver may store a request's metadata with the row.
@@ -90,14 +89,14 @@ func Inspect(d contrib.Store) *Capabilities {
 		IndexKeeper:   as[IndexKeeper](d),
 		InstanceIndex: as[instanceindex.Driver](d),
 
-		RowReader:      as[rawrow.Reader](d),
-		Snapshotter:    as[rawrow.Snapshotter](d),
-		RowWriter:      as[rawrow.Writer](d),
-		ValueChecker:   as[rawrow.ValueChecker](d),
-		WriteChecker:   as[rawrow.WriteChecker](d),
-		KeyFolder:      as[rawrow.KeyFolder](d),
-		DocumentWriter: as[rawrow.DocumentWriter](d),
-		HasPartitions:  is[rawrow.Partitioner](d),
+		RowReader:      as[RowReader](d),
+		Snapshotter:    as[Snapshotter](d),
+		RowWriter:      as[RowWriter](d),
+		ValueChecker:   as[ValueChecker](d),
+		WriteChecker:   as[WriteChecker](d),
+		KeyFolder:      as[KeyFolder](d),
+		DocumentWriter: as[DocumentWriter](d),
+		HasPartitions:  is[Partitioner](d),
 		ComparesValues: is[interface{ ComparesValues() }](d),
 	}
 	if c.Has(contrib.FeatureTransactional) {

@@ -8,7 +8,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
@@ -191,10 +191,10 @@ func (e *reencryption) replace(ctx context.Context, batch []replacement) (change
 	}
 	s := e.store
 	sets := make([]contrib.SetRequest, len(batch))
-	keys := make([]rawrow.Row, len(batch))
+	keys := make([]driver.Row, len(batch))
 	for i, r := range batch {
 		keys[i] = r.Row
-		sets[i] = s.RawSet(&rawrow.Row{Key: r.Key, Partition: r.Partition, Expires: r.Expires, Value: r.newValue})
+		sets[i] = s.RawSet(&driver.Row{Key: r.Key, Partition: r.Partition, Expires: r.Expires, Value: r.newValue})
 		if r.ETag != "" {
 			sets[i].ETag = &r.ETag
 		}

@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 )
 
@@ -81,7 +81,7 @@ func findInOtherStore(ctx context.Context, stores Set, s *Store, name string, ro
 	if other.Prefix != s.Prefix || reflect.TypeOf(other.Driver) != reflect.TypeOf(s.Driver) {
 		return nil
 	}
-	keys := make([]rawrow.Row, len(rows))
+	keys := make([]driver.Row, len(rows))
 	for i, row := range rows {
 		keys[i] = row.Row
 	}
@@ -103,7 +103,7 @@ func findInOtherStore(ctx context.Context, stores Set, s *Store, name string, ro
 }
 
 // SameVersion reports whether two rows have the same ETag and value.
-func SameVersion(a, b *rawrow.Row) bool { return a.ETag == b.ETag && bytes.Equal(a.Value, b.Value) }
+func SameVersion(a, b *driver.Row) bool { return a.ETag == b.ETag && bytes.Equal(a.Value, b.Value) }
 
 // examine sets the form of a row of an actor.
 func (s *Sealer) examine(row *ExaminedRow) {

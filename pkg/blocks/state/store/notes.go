@@ -10,7 +10,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 )
@@ -41,12 +41,12 @@ const NotePrefix = "__dapr_store-"
 func IsNote(key string) bool { return strings.HasPrefix(key, NotePrefix) }
 
 // NoteRow returns the key and the partition of a note. Drivers without actors may allow only one separator in a key.
-func (s *Store) NoteRow(name string) rawrow.Row {
+func (s *Store) NoteRow(name string) driver.Row {
 	if !s.FitsActors() {
-		return rawrow.Row{Key: s.Prefix + NotePrefix + s.AppID + "-" + name}
+		return driver.Row{Key: s.Prefix + NotePrefix + s.AppID + "-" + name}
 	}
 	partition := s.AppID + Separator + IdentityType + Separator + IdentityActor
-	return rawrow.Row{Key: partition + Separator + name, Partition: partition}
+	return driver.Row{Key: partition + Separator + name, Partition: partition}
 }
 
 // ReadNote returns an item without data if the note does not exist.

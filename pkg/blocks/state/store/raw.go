@@ -12,7 +12,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 )
@@ -26,12 +25,12 @@ type rawRead struct {
 }
 
 // ReadRaw reads the rows that have these keys and partitions, with strong consistency. A missing row is nil.
-func (s *Store) ReadRaw(ctx context.Context, keys []rawrow.Row) ([]*rawrow.Row, error) {
+func (s *Store) ReadRaw(ctx context.Context, keys []driver.Row) ([]*driver.Row, error) {
 	return s.readRawWith(ctx, keys, nil)
 }
 
 // readRawWith is ReadRaw with more metadata for the driver.
-func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map[string]string) ([]*rawrow.Row, error) {
+func (s *Store) readRawWith(ctx context.Context, keys []driver.Row, metadata map[string]string) ([]*driver.Row, error) {
 	shared := map[string]string{stateexpiry.AskKey: "true"}
 	maps.Copy(shared, metadata)
 	reads := make([]rawRead, len(keys))
@@ -43,7 +42,7 @@ func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 		}
 		reads[i] = rawRead{request, i}
 	}
-	found := make([]*rawrow.Row, len(keys))
+	found := make([]*driver.Row, len(keys))
 	// A response names only its key, and one key can be in several partitions.
 	for _, round := range driver.BatchRounds(reads) {
 		requests := make([]contrib.GetRequest, len(round))
@@ -69,9 +68,9 @@ func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 	return found, nil
 }
 
-func rowOf(r *contrib.BulkGetResponse, partition string) (row *rawrow.Row, err error) {
+func rowOf(r *contrib.BulkGetResponse, partition string) (row *driver.Row, err error) {
 	// A value of unknown type counts as bytes, because an import may reformat JSON, and an app may depend on its form.
-	row = &rawrow.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: Deref(r.ETag), JSON: Deref(r.ContentType) == rawrow.JSONType}
+	row = &driver.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: Deref(r.ETag), JSON: Deref(r.ContentType) == driver.JSONType}
 	if text := r.Metadata[contrib.GetRespMetaKeyTTLExpireTime]; text != "" {
 		if row.Expires, err = time.Parse(time.RFC3339, text); err != nil {
 			return nil, fmt.Errorf("the expiry of the key %.100q: %w", r.Key, err)
@@ -81,7 +80,7 @@ func rowOf(r *contrib.BulkGetResponse, partition string) (row *rawrow.Row, err e
 }
 
 // RawSet returns the unconditional write of a row. The store's default time to live does not apply to it.
-func (s *Store) RawSet(row *rawrow.Row) contrib.SetRequest {
+func (s *Store) RawSet(row *driver.Row) contrib.SetRequest {
 	metadata := map[string]string{"ttlInSeconds": "-1"}
 	if ttl := row.TTL(); ttl != nil {
 		metadata["ttlInSeconds"] = strconv.Itoa(*ttl)
@@ -100,7 +99,7 @@ func (s *Store) RawSet(row *rawrow.Row) contrib.SetRequest {
 }
 
 // DeleteRaw deletes the rows that have these keys and partitions, if they exist.
-func (s *Store) DeleteRaw(ctx context.Context, rows []rawrow.Row) error {
+func (s *Store) DeleteRaw(ctx context.Context, rows []driver.Row) error {
 	deletes := make([]contrib.DeleteRequest, len(rows))
 	for i := range rows {
 		deletes[i] = contrib.DeleteRequest{Key: rows[i].Key, Metadata: partitionOf(&rows[i])}
@@ -118,7 +117,7 @@ func (s *Store) DeleteRaw(ctx context.Context, rows []rawrow.Row) error {
 }
 
 // partitionOf returns the metadata that a request for a row needs.
-func partitionOf(row *rawrow.Row) map[string]string {
+func partitionOf(row *driver.Row) map[string]string {
 	if row.Partition == "" {
 		return nil
 	}

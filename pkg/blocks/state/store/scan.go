@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -29,7 +28,7 @@ const OwnerRow, journalRow, prefixRow = "__dapr_owner", "__dapr_journal", "__dap
 
 // AppRow is a stored row, with the parts of its key.
 type AppRow struct {
-	rawrow.Row
+	driver.Row
 	// ActorType and ActorID are empty for a value of the app.
 	ActorType, ActorID string
 	// Name is the key without its prefix.
@@ -96,9 +95,9 @@ func (c *RowScan) Rows(ctx context.Context, visit func([]AppRow) error) error {
 	})
 }
 
-func (c *RowScan) rowsOfReader(ctx context.Context, reader rawrow.Reader, visit func([]AppRow) error) error {
-	return c.pages(ctx, visit, func(prefix, from string) ([]rawrow.Row, string, error) {
-		rows, err := outbound.Call(ctx, c.Store.Target, OpKeys, func(ctx context.Context) ([]rawrow.Row, error) {
+func (c *RowScan) rowsOfReader(ctx context.Context, reader driver.RowReader, visit func([]AppRow) error) error {
+	return c.pages(ctx, visit, func(prefix, from string) ([]driver.Row, string, error) {
+		rows, err := outbound.Call(ctx, c.Store.Target, OpKeys, func(ctx context.Context) ([]driver.Row, error) {
 			return reader.ReadRows(ctx, prefix, from, ScanPage, scanBytes)
 		})
 		if err != nil {
@@ -113,18 +112,18 @@ func (c *RowScan) rowsOfReader(ctx context.Context, reader rawrow.Reader, visit 
 
 // Keys is Rows without values.
 func (c *RowScan) Keys(ctx context.Context, visit func([]AppRow) error) error {
-	return c.pages(ctx, visit, func(prefix, token string) ([]rawrow.Row, string, error) {
+	return c.pages(ctx, visit, func(prefix, token string) ([]driver.Row, string, error) {
 		page, err := c.Store.listStored(ctx, driver.ScanRequest{Prefix: prefix, Token: token, Limit: ScanPage})
-		rows := make([]rawrow.Row, len(page.Keys))
+		rows := make([]driver.Row, len(page.Keys))
 		for i, key := range page.Keys {
-			rows[i] = rawrow.Row{Key: key.Name, Partition: key.Partition}
+			rows[i] = driver.Row{Key: key.Name, Partition: key.Partition}
 		}
 		return rows, page.Token, err
 	})
 }
 
 // pages visits the app's rows among those that read returns. The first token and the one after the last page are empty.
-func (c *RowScan) pages(ctx context.Context, visit func([]AppRow) error, read func(prefix, token string) ([]rawrow.Row, string, error)) error {
+func (c *RowScan) pages(ctx context.Context, visit func([]AppRow) error, read func(prefix, token string) ([]driver.Row, string, error)) error {
 	for _, prefix := range c.prefixes() {
 		for token, more := "", true; more; more = token != "" {
 			stored, next, err := read(prefix, token)
@@ -146,7 +145,7 @@ func (c *RowScan) pages(ctx context.Context, visit func([]AppRow) error, read fu
 
 // WithValues returns the rows that still exist, and the size of their values.
 func (c *RowScan) WithValues(ctx context.Context, keys []AppRow) (rows []AppRow, size int, err error) {
-	found, err := c.Store.readRawWith(ctx, rawRows(keys), map[string]string{rawrow.SkipForeign: "true"})
+	found, err := c.Store.readRawWith(ctx, rawRows(keys), map[string]string{driver.SkipForeign: "true"})
 	for i, stored := range found {
 		if stored == nil {
 			continue
@@ -159,8 +158,8 @@ func (c *RowScan) WithValues(ctx context.Context, keys []AppRow) (rows []AppRow,
 	return rows, size, err
 }
 
-func rawRows(rows []AppRow) []rawrow.Row {
-	raw := make([]rawrow.Row, len(rows))
+func rawRows(rows []AppRow) []driver.Row {
+	raw := make([]driver.Row, len(rows))
 	for i := range rows {
 		raw[i] = rows[i].Row
 	}
@@ -168,7 +167,7 @@ func rawRows(rows []AppRow) []rawrow.Row {
 }
 
 // ownRows splits the keys of the app's rows, and drops all other rows.
-func (c *RowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]AppRow, error) {
+func (c *RowScan) ownRows(ctx context.Context, stored []driver.Row) ([]AppRow, error) {
 	rows := make([]AppRow, 0, len(stored))
 	for _, row := range stored {
 		if name, ok := strings.CutPrefix(row.Key, c.Store.Prefix); ok && !strings.Contains(name, Separator) {
@@ -206,7 +205,7 @@ func (c *RowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]AppRow, e
 }
 
 // endOfID returns the length of ID in the key APP||TYPE||ID||KEY. Both ID and KEY may contain the separator.
-func (c *RowScan) endOfID(ctx context.Context, row *rawrow.Row, actorType, typePrefix string) (int, error) {
+func (c *RowScan) endOfID(ctx context.Context, row *driver.Row, actorType, typePrefix string) (int, error) {
 	rest := row.Key[len(typePrefix):]
 	if id, ok := strings.CutPrefix(row.Partition, typePrefix); ok && strings.HasPrefix(rest, id+Separator) {
 		return len(id), nil
@@ -244,7 +243,7 @@ func (c *RowScan) endsInID(ctx context.Context, prefix string) (bool, error) {
 	if inID, known := c.isID[prefix]; known || !possible {
 		return inID, nil
 	}
-	found, err := c.Store.ReadRaw(ctx, []rawrow.Row{{Key: key, Partition: prefix}})
+	found, err := c.Store.ReadRaw(ctx, []driver.Row{{Key: key, Partition: prefix}})
 	if err != nil {
 		return false, err
 	}

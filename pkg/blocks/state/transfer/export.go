@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
@@ -19,7 +19,7 @@ import (
 // An export keeps the hash tags and the journals of Redis Cluster, because sidecars read both in every store.
 
 // export responds with the app's rows that do not belong to the store itself. snapshot is nil unless the export is live.
-func (t *transfer) export(w http.ResponseWriter, r *http.Request, s *store.Store, snapshot rawrow.Snapshot) error {
+func (t *transfer) export(w http.ResponseWriter, r *http.Request, s *store.Store, snapshot driver.Snapshot) error {
 	ctx, exported := r.Context(), r.URL.Query()[stateapi.ExportedParameter]
 	stream := stateapi.StreamWriter{To: w}
 	e := exporter{transfer: t, store: s, snapshot: snapshot, add: stream.Add}
@@ -44,7 +44,7 @@ func (t *transfer) export(w http.ResponseWriter, r *http.Request, s *store.Store
 type exporter struct {
 	transfer  *transfer
 	store     *store.Store
-	snapshot  rawrow.Snapshot
+	snapshot  driver.Snapshot
 	neighbors []neighbor
 	add       func(*stateapi.Row) error
 	counts    stateapi.RowCounts

@@ -9,7 +9,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
@@ -88,7 +88,7 @@ func (e *exporter) owns(value []byte) (bool, error) {
 // seesWrites reports whether one store finds a row that another has written. A stored ID would not prove that, because a
 // copy of the database has it too. The row looks like a note, which lists and exports leave out.
 func seesWrites(ctx context.Context, reader, writer *store.Store) (bool, error) {
-	row := rawrow.Row{Key: writer.Prefix + store.NotePrefix + uuid.NewString(), Value: store.NoteAsJSON("probe"), JSON: true}
+	row := driver.Row{Key: writer.Prefix + store.NotePrefix + uuid.NewString(), Value: store.NoteAsJSON("probe"), JSON: true}
 	if writer.Can.Has(contrib.FeatureTTL) {
 		row.Expires = time.Now().Add(time.Hour)
 	}
@@ -96,7 +96,7 @@ func seesWrites(ctx context.Context, reader, writer *store.Store) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	found, readErr := reader.ReadRaw(ctx, []rawrow.Row{row})
+	found, readErr := reader.ReadRaw(ctx, []driver.Row{row})
 	err = store.DoWrite(ctx, writer.Target, store.OpDelete, func(ctx context.Context) error {
 		return writer.Driver.Delete(ctx, &contrib.DeleteRequest{Key: row.Key})
 	})

@@ -13,7 +13,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
@@ -104,12 +103,12 @@ func withExample(examples []string, row *stateapi.Row) []string {
 
 // compareRows counts how the rows relate to those of the store.
 func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string, rows []importedRow, result *stateapi.RowsResult) (missing, different []*importedRow, err error) {
-	keys := make([]rawrow.Row, len(rows))
+	keys := make([]driver.Row, len(rows))
 	for i := range rows {
 		keys[i] = rows[i].Row
 	}
-	var found []*rawrow.Row
-	_, err = inParts(ctx, s, &t.reads, keys, func(s *store.Store, part []rawrow.Row) error {
+	var found []*driver.Row
+	_, err = inParts(ctx, s, &t.reads, keys, func(s *store.Store, part []driver.Row) error {
 		stored, err := s.ReadRaw(ctx, part)
 		if err == nil {
 			found = append(found, stored...)
@@ -195,7 +194,7 @@ func (t *transfer) writeRows(ctx context.Context, s *store.Store, changed []*imp
 }
 
 func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) error {
-	raw := make([]rawrow.Row, len(rows))
+	raw := make([]driver.Row, len(rows))
 	for i, row := range rows {
 		raw[i] = toWrite(s, row.Row)
 	}
@@ -221,7 +220,7 @@ func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) err
 }
 
 // toWrite returns an imported row as the driver gets it.
-func toWrite(s *store.Store, row rawrow.Row) rawrow.Row {
+func toWrite(s *store.Store, row driver.Row) driver.Row {
 	// JSON that the database would refuse or damage is stored as bytes. MySQL, for example, rounds long numbers.
 	if row.JSON {
 		_, row.JSON = jsondigest.Of(row.Value)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
@@ -51,7 +51,7 @@ func claim(owners map[keyHash]keyHash, slot, owner string) bool {
 }
 
 // keyFolding returns nil if the store tells all keys apart.
-func keyFolding(s *store.Store) rawrow.KeyFolder {
+func keyFolding(s *store.Store) driver.KeyFolder {
 	if folding := s.Can.KeyFolder; folding != nil && folding.FoldsKeys() {
 		return folding
 	}

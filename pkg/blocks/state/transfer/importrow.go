@@ -8,7 +8,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
@@ -40,7 +40,7 @@ type importedRow struct {
 func translate(s *store.Store, source *stateapi.Row) (row importedRow, err error) {
 	row = importedRow{source: source, plain: source.Value}
 	row.Name = source.Key
-	row.Row = rawrow.Row{Partition: source.Partition, Value: source.Value, JSON: source.JSON, Expires: source.Expires}
+	row.Row = driver.Row{Partition: source.Partition, Value: source.Value, JSON: source.JSON, Expires: source.Expires}
 	if source.Actor == "" {
 		err = translateValue(s, &row)
 	} else {
@@ -153,7 +153,7 @@ func plainValue(s *store.Store, row *store.AppRow, key string, stored []byte) ([
 }
 
 // matches reports whether a stored row has the value and the expiry of an imported one, and whether with other bytes.
-func matches(s *store.Store, row *importedRow, stored *rawrow.Row) (equal, reformatted bool) {
+func matches(s *store.Store, row *importedRow, stored *driver.Row) (equal, reformatted bool) {
 	plain, err := plainValue(s, &row.AppRow, row.Key, stored.Value)
 	switch {
 	case err != nil, row.Expires.Sub(stored.Expires).Abs() > expiryTolerance:

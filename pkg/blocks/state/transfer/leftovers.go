@@ -10,7 +10,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
@@ -133,7 +133,7 @@ func deleteRows(ctx context.Context, s *store.Store, rows []store.AppRow) error 
 	if keeper := s.Can.IndexKeeper; keeper != nil {
 		indexed = keeper.Indexed()
 	}
-	var plain []rawrow.Row
+	var plain []driver.Row
 	var instances contrib.TransactionalStateRequest
 	for i := range rows {
 		if row := &rows[i]; indexed != nil && store.IsInstanceRow(row.ActorType, row.Name) {

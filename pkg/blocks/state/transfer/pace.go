@@ -11,7 +11,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
@@ -82,9 +82,9 @@ func inParts[R any](ctx context.Context, s *store.Store, size *partSize, rows []
 
 // keepingExpiry returns Store.SetAll for the writes of rows. It computes each time to live when the write is sent, which
 // for a throttled store can be minutes after the batch has arrived.
-func keepingExpiry(s *store.Store, rows []rawrow.Row) func(context.Context, []contrib.SetRequest) error {
+func keepingExpiry(s *store.Store, rows []driver.Row) func(context.Context, []contrib.SetRequest) error {
 	type place struct{ key, partition string }
-	expiring := make(map[place]*rawrow.Row)
+	expiring := make(map[place]*driver.Row)
 	for i := range rows {
 		if row := &rows[i]; !row.Expires.IsZero() {
 			expiring[place{row.Key, row.Partition}] = row

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
@@ -26,7 +26,7 @@ func (t *transfer) takeSnapshot(w http.ResponseWriter, r *http.Request, s *store
 		return apierror.New("ERR_STATE_TRANSFER", http.StatusInternalServerError, codes.Internal, "cannot take a snapshot: %w", err)
 	}
 	if former, found := t.snapshots.Swap(s.Name, snapshot); found {
-		former.(rawrow.Snapshot).Close(r.Context())
+		former.(driver.Snapshot).Close(r.Context())
 	}
 	return httpapi.Empty(w)
 }
@@ -36,7 +36,7 @@ func (t *transfer) serveSnapshot(w http.ResponseWriter, r *http.Request, s *stor
 	if !found {
 		return errNoSnapshot(s)
 	}
-	snapshot := taken.(rawrow.Snapshot)
+	snapshot := taken.(driver.Snapshot)
 	defer snapshot.Close(context.WithoutCancel(r.Context()))
 	return t.export(w, r, s, snapshot)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -93,7 +93,7 @@ func (t *transfer) setMark(ctx context.Context, s *store.Store, unfinished bool)
 		names = append(names, s.Name)
 	}
 	if len(names) == 0 {
-		return s.DeleteRaw(ctx, []rawrow.Row{s.NoteRow(store.ImportNote)})
+		return s.DeleteRaw(ctx, []driver.Row{s.NoteRow(store.ImportNote)})
 	}
 	return s.WriteNote(ctx, store.ImportNote, time.Now().UTC().Format(store.StampLayout)+" "+strings.Join(names, " "))
 }

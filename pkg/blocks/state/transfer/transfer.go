@@ -21,7 +21,7 @@ type transfer struct {
 	checkWorkflow func(instance, key string, clearValue []byte) error
 	// overlaps has an *overlap by the name of each store whose check has begun.
 	overlaps sync.Map
-	// snapshots has a rawrow.Snapshot by the name of each store, until it is read.
+	// snapshots has a driver.Snapshot by the name of each store, until it is read.
 	snapshots sync.Map
 	// An import works on one store at a time, so all stores share these sizes.
 	reads, writes partSize

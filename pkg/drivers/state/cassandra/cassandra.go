@@ -177,7 +177,7 @@ func (s *store) Close() error {
 // HasDefaultTTL tells the building block that a table can have a time to live for all its values.
 func (*store) HasDefaultTTL() {}
 
-// CheckWrite implements rawrow.WriteChecker. Only the server knows its limit for sizes.
+// CheckWrite implements driver.WriteChecker. Only the server knows its limit for sizes.
 func (*store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	seconds, err := utils.ParseTTL64(r.Metadata)
 	if seconds != nil && *seconds > maxTTL {

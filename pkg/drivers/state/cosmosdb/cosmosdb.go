@@ -151,5 +151,5 @@ func (*store) HasDefaultTTL() {}
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*store) ReportsConflicts() {}
 
-// HasPartitions implements rawrow.Partitioner.
+// HasPartitions implements driver.Partitioner.
 func (*store) HasPartitions() {}

@@ -13,7 +13,6 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 )
 
 // maxDocument is the limit of the service for a document, in bytes.
@@ -108,9 +107,9 @@ func (d *document) data() (data []byte, err error) {
 // contentType says whether queries see the value as JSON.
 func (d *document) contentType() *string {
 	if d.IsBinary || d.IsText {
-		return new(rawrow.BytesType)
+		return new(driver.BytesType)
 	}
-	return new(rawrow.JSONType)
+	return new(driver.JSONType)
 }
 
 // expiry returns the end of the document's own time to live, if it has one.

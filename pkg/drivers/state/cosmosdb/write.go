@@ -161,7 +161,7 @@ func (s *store) batch(operations []state.TransactionalStateOperation, partition 
 	return batch, nil
 }
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	partition, err := partitionOf(r.Key, r.Metadata)
 	if err != nil {

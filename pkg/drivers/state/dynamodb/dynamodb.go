@@ -244,7 +244,7 @@ func (*store) UniqueETags() map[string]string { return nil }
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*store) ReportsConflicts() {}
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	item, err := s.item(r)
 	if err != nil {

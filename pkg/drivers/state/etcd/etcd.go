@@ -362,7 +362,7 @@ func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 // UniqueETags tells the building block that no ETag comes back: each is a revision of the whole database.
 func (*Store) UniqueETags() map[string]string { return nil }
 
-// CheckWrite implements rawrow.WriteChecker. The server does not reveal its limit, so it gets a
+// CheckWrite implements driver.WriteChecker. The server does not reveal its limit, so it gets a
 // large row with a condition that is false.
 func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 	value, _, err := s.encode(ctx, &state.SetRequest{Value: r.Value}, nil)

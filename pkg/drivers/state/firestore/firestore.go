@@ -76,7 +76,7 @@ func (s *store) checkSize(size int) error {
 	return nil
 }
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	return s.checkSize(len(textvalue.Encode(*r).Value.([]byte)))
 }

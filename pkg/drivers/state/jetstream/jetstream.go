@@ -178,7 +178,7 @@ func (s *store) Close() error {
 	return nil
 }
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	value, err := utils.Marshal(r.Value, json.Marshal)
 	if limit := s.conn.MaxPayload(); int64(len(value)) > limit {

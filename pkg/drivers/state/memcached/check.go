@@ -25,7 +25,7 @@ const (
 	smallItem = 512 << 10
 )
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s *store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 	seconds, err := utils.ParseTTL64(r.Metadata)
 	if err != nil {

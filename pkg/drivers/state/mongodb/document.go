@@ -12,7 +12,6 @@ import (
 	"go.mongodb.org/mongo-driver/bson/primitive"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 )
 
 // document is a key with its value.
@@ -128,9 +127,9 @@ func (d *document) contentType() *string {
 		if strings.HasPrefix(value, `"`) {
 			return nil
 		}
-		return new(rawrow.BytesType)
+		return new(driver.BytesType)
 	}
-	return new(rawrow.JSONType)
+	return new(driver.JSONType)
 }
 
 // jsonWriter is the reverse of fromJSON.

@@ -112,7 +112,7 @@ func (*store) UniqueETags() map[string]string { return nil }
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*store) ReportsConflicts() {}
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (*store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	fields, err := fieldsOf(r, uuid.Nil.String())
 	if err != nil {

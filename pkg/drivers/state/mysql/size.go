@@ -42,7 +42,7 @@ func (s *Store) checkSize(ctx context.Context, w *sqlstate.Write) error {
 	return keyrule.Errorf("a key and its value must fit into the server's max_allowed_packet of %d bytes, and these need %d; binary values are sent in base64", limit, size)
 }
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 	w, err := s.writer().Prepare(ctx, *r)
 	if err != nil || w.TTL == nil {

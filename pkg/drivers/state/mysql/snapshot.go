@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
@@ -28,8 +28,8 @@ type snapshot struct {
 	conn  *sql.Conn
 }
 
-// Snapshot implements rawrow.Snapshotter.
-func (s *Store) Snapshot(ctx context.Context) (rawrow.Snapshot, error) {
+// Snapshot implements driver.Snapshotter.
+func (s *Store) Snapshot(ctx context.Context) (driver.Snapshot, error) {
 	var engine string
 	if err := s.queryValue(ctx, &engine, "SELECT COALESCE(engine, 'of a view') FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = ?", s.name); err != nil {
 		return nil, err
@@ -59,8 +59,8 @@ func (s snapshot) begin(ctx context.Context) error {
 	return err
 }
 
-// Rows implements rawrow.Snapshot.
-func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*rawrow.Row) error) error {
+// Rows implements driver.Snapshot.
+func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*driver.Row) error) error {
 	var (
 		stored  sqlstate.Row
 		expires sql.NullFloat64
@@ -86,7 +86,7 @@ func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*rawrow.Ro
 	})
 }
 
-// Close implements rawrow.Snapshot. It discards the connection, whose settings must not get into the pool.
+// Close implements driver.Snapshot. It discards the connection, whose settings must not get into the pool.
 func (s snapshot) Close(context.Context) {
 	_ = s.conn.Raw(func(any) error { return sqldriver.ErrBadConn }) // it returns that error
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
-// CheckValue implements rawrow.ValueChecker. A longer key may fit after compression, but only a write would tell.
+// CheckValue implements driver.ValueChecker. A longer key may fit after compression, but only a write would tell.
 func (s *store) CheckValue(key string, _ []byte) error {
 	if s.layout == &cockroachDB {
 		return nil
@@ -23,8 +23,8 @@ func (s *store) CheckValue(key string, _ []byte) error {
 	return keyrule.Rule{MaxBytes: maxIndexed}.CheckKey(key)
 }
 
-// WriteRows implements rawrow.Writer.
-func (s *store) WriteRows(ctx context.Context, rows []rawrow.Row) error {
+// WriteRows implements driver.RowWriter.
+func (s *store) WriteRows(ctx context.Context, rows []driver.Row) error {
 	writes := make([]sqlstate.Write, len(rows))
 	for i := range rows {
 		writes[i] = sqlstate.Write{Key: rows[i].Key, Value: rows[i].Value, Binary: !rows[i].JSON, TTL: rows[i].TTL()}
@@ -60,7 +60,7 @@ func (s *store) saveWithRandomETags(ctx context.Context, writes []sqlstate.Write
 	return p.send(ctx, s.pool, wasRejected)
 }
 
-func (s *store) copyRows(ctx context.Context, rows []rawrow.Row, writes []sqlstate.Write) error {
+func (s *store) copyRows(ctx context.Context, rows []driver.Row, writes []sqlstate.Write) error {
 	ctx, cancel := s.pool.Limit(ctx)
 	defer cancel()
 	columns := []string{"key", s.layout.expires, "value"}

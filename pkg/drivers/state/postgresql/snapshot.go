@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
@@ -15,11 +15,11 @@ import (
 const withoutTimeouts = `SELECT set_config(name, '0', true) FROM pg_catalog.pg_settings
 	WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'tcp_user_timeout')`
 
-// Snapshot implements rawrow.Snapshotter.
-func (s storeV1) Snapshot(ctx context.Context) (rawrow.Snapshot, error) { return s.takeSnapshot(ctx) }
+// Snapshot implements driver.Snapshotter.
+func (s storeV1) Snapshot(ctx context.Context) (driver.Snapshot, error) { return s.takeSnapshot(ctx) }
 
-// Snapshot implements rawrow.Snapshotter.
-func (s storeV2) Snapshot(ctx context.Context) (rawrow.Snapshot, error) { return s.takeSnapshot(ctx) }
+// Snapshot implements driver.Snapshotter.
+func (s storeV2) Snapshot(ctx context.Context) (driver.Snapshot, error) { return s.takeSnapshot(ctx) }
 
 // snapshot has a connection outside the pool, so that other calls work even with a maxConns of 1.
 type snapshot struct {
@@ -27,7 +27,7 @@ type snapshot struct {
 	conn  *pgx.Conn
 }
 
-func (s *store) takeSnapshot(ctx context.Context) (rawrow.Snapshot, error) {
+func (s *store) takeSnapshot(ctx context.Context) (driver.Snapshot, error) {
 	conn, err := s.pool.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -42,8 +42,8 @@ func (s *store) takeSnapshot(ctx context.Context) (rawrow.Snapshot, error) {
 	return taken, nil
 }
 
-// Rows implements rawrow.Snapshot.
-func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*rawrow.Row) error) error {
+// Rows implements driver.Snapshot.
+func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*driver.Row) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// This mode gets bytea in binary, whatever queryExecMode says. Within a transaction, it also works behind a pooler.
@@ -68,7 +68,7 @@ func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*rawrow.Ro
 	return err
 }
 
-// Close implements rawrow.Snapshot.
+// Close implements driver.Snapshot.
 func (s snapshot) Close(ctx context.Context) {
 	ctx, cancel := s.store.pool.Limit(ctx)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 )
@@ -43,7 +43,7 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 	responses := make([]state.BulkGetResponse, len(r))
 	for i, read := range s.readAll(ctx, r) {
 		responses[i].Key = r[i].Key
-		if r[i].Metadata[rawrow.SkipForeign] != "" && (isOtherFormat(read.err) || errors.Is(read.err, errForeign)) {
+		if r[i].Metadata[driver.SkipForeign] != "" && (isOtherFormat(read.err) || errors.Is(read.err, errForeign)) {
 			continue
 		}
 		if read.err != nil {
@@ -184,7 +184,7 @@ func asDocument(ctx context.Context, pipe redis.Pipeliner, key string) func() (*
 		if err := json.Unmarshal([]byte(text), &document); err != nil {
 			return nil, fmt.Errorf("redis: the document %s is not an object with data and version: %w: %w", key, errForeign, err)
 		}
-		found := &state.GetResponse{Data: document.Data, ContentType: new(rawrow.JSONType)}
+		found := &state.GetResponse{Data: document.Data, ContentType: new(driver.JSONType)}
 		if document.Version != "" {
 			found.ETag = new(document.Version.String())
 		}

@@ -160,7 +160,7 @@ func isJSON(metadata map[string]string) bool {
 	return metadata["contentType"] == contenttype.JSONContentType
 }
 
-// DocumentMetadata implements rawrow.DocumentWriter.
+// DocumentMetadata implements driver.DocumentWriter.
 func (s *Store) DocumentMetadata() map[string]string {
 	if s.indexes == nil || len(*s.indexes) == 0 {
 		return nil

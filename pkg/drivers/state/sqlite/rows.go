@@ -8,11 +8,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
-// ReadRows implements rawrow.Reader.
-func (s *Store) ReadRows(ctx context.Context, prefix, from string, maxRows, maxBytes int) ([]rawrow.Row, error) {
+// ReadRows implements driver.RowReader.
+func (s *Store) ReadRows(ctx context.Context, prefix, from string, maxRows, maxBytes int) ([]driver.Row, error) {
 	return s.readRows(ctx, s.db, prefix, from, maxRows, maxBytes)
 }
 
@@ -21,7 +21,7 @@ type session interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
-func (s *Store) readRows(ctx context.Context, db session, prefix, from string, maxRows, maxBytes int) (page []rawrow.Row, err error) {
+func (s *Store) readRows(ctx context.Context, db session, prefix, from string, maxRows, maxBytes int) (page []driver.Row, err error) {
 	var end any = []byte{0} // SQLite sorts a blob after every text.
 	if last := len(prefix) - 1; last >= 0 {
 		end = prefix[:last] + string(rune(prefix[last]+1))
@@ -33,11 +33,11 @@ func (s *Store) readRows(ctx context.Context, db session, prefix, from string, m
 	}
 	defer rows.Close()
 	var (
-		row     rawrow.Row
+		row     driver.Row
 		binary  bool
 		expires sql.NullTime
 	)
-	page = make([]rawrow.Row, 0, maxRows)
+	page = make([]driver.Row, 0, maxRows)
 	for size := 0; len(page) < maxRows && size <= maxBytes && rows.Next(); size += len(row.Key) + len(row.Value) {
 		if err := rows.Scan(&row.Key, &row.Value, &binary, &row.ETag, &expires); err != nil {
 			return nil, err
@@ -54,8 +54,8 @@ func (s *Store) readRows(ctx context.Context, db session, prefix, from string, m
 	return page, s.guard.Explain(rows.Err())
 }
 
-// WriteRows implements rawrow.Writer. Unlike BulkSet, it does not reformat JSON.
-func (s *Store) WriteRows(ctx context.Context, rows []rawrow.Row) error {
+// WriteRows implements driver.RowWriter. Unlike BulkSet, it does not reformat JSON.
+func (s *Store) WriteRows(ctx context.Context, rows []driver.Row) error {
 	operations := make([]operation, len(rows))
 	for i := range rows {
 		row := &rows[i]

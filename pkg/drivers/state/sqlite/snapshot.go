@@ -5,7 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // A snapshot reads pages of at most so many rows, and about so many bytes.
@@ -16,8 +16,8 @@ type snapshot struct {
 	tx    *sql.Tx
 }
 
-// Snapshot implements rawrow.Snapshotter.
-func (s *Store) Snapshot(ctx context.Context) (rawrow.Snapshot, error) {
+// Snapshot implements driver.Snapshotter.
+func (s *Store) Snapshot(ctx context.Context) (driver.Snapshot, error) {
 	var mode string
 	if err := s.db.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&mode); err != nil {
 		return nil, s.guard.Explain(err)
@@ -39,8 +39,8 @@ func (s *Store) Snapshot(ctx context.Context) (rawrow.Snapshot, error) {
 	return taken, nil
 }
 
-// Rows implements rawrow.Snapshot.
-func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*rawrow.Row) error) error {
+// Rows implements driver.Snapshot.
+func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*driver.Row) error) error {
 	for from := ""; ; {
 		page, err := s.store.readRows(ctx, s.tx, prefix, from, snapshotRows, snapshotBytes)
 		if err != nil || len(page) == 0 {
@@ -55,7 +55,7 @@ func (s snapshot) Rows(ctx context.Context, prefix string, visit func(*rawrow.Ro
 	}
 }
 
-// Close implements rawrow.Snapshot.
+// Close implements driver.Snapshot.
 func (s snapshot) Close(context.Context) {
 	_ = s.tx.Rollback() // the transaction has written nothing
 }

@@ -29,7 +29,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
@@ -167,7 +166,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 		}
 		// The driver does not say which column has the value, and an index sees only that for JSON.
 		if s.settings.IndexedProperties != "" && json.Valid(responses[i].Data) {
-			responses[i].ContentType = new(rawrow.JSONType)
+			responses[i].ContentType = new(driver.JSONType)
 		}
 	}
 	return responses, nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // JSON returns the value for a JSON column, in which Dapr keeps binary values as strings in base64.
@@ -89,7 +89,7 @@ func BulkGetResponses(requests []state.GetRequest, rows []Row) []state.BulkGetRe
 
 // TypedResponses is BulkGetResponses for a table that records whether a value is JSON.
 func TypedResponses(requests []state.GetRequest, rows []Row) []state.BulkGetResponse {
-	asJSON, asBytes := new(rawrow.JSONType), new(rawrow.BytesType)
+	asJSON, asBytes := new(driver.JSONType), new(driver.BytesType)
 	for i := range rows {
 		rows[i].contentType = asJSON
 		if rows[i].InBase64 {

@@ -4,18 +4,18 @@ import (
 	"bytes"
 	"encoding/base64"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/rawrow"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // RawDecoder converts the rows of a snapshot without allocating memory for each value. Its zero value works.
 type RawDecoder struct {
-	row     rawrow.Row
+	row     driver.Row
 	decoded []byte
 }
 
 // Decode returns a row that is valid until the next call. inJSON says that the value is from a JSON column.
-func (d *RawDecoder) Decode(r *Row, inJSON bool) (_ *rawrow.Row, err error) {
-	d.row = rawrow.Row{Key: r.Key, Value: r.Value, JSON: inJSON && !r.InBase64}
+func (d *RawDecoder) Decode(r *Row, inJSON bool) (_ *driver.Row, err error) {
+	d.row = driver.Row{Key: r.Key, Value: r.Value, JSON: inJSON && !r.InBase64}
 	if r.Expires != nil {
 		d.row.Expires = *r.Expires
 	}

@@ -118,7 +118,7 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (store) ReportsConflicts() {}
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (s store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	limit := maxProperty
 	text := string(textvalue.Encode(*r).Value.([]byte))

@@ -55,7 +55,7 @@ func (store) CheckKey(key string) error {
 	return nil
 }
 
-// CheckWrite implements rawrow.WriteChecker.
+// CheckWrite implements driver.WriteChecker.
 func (store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	const maxValue = 25 << 20
 	seconds, err := utils.ParseTTL64(r.Metadata)

@@ -1,4 +1,4 @@
-package rawrow
+package driver
 
 import "context"
 

@@ -1,6 +1,4 @@
-// Package rawrow has the rows of a state store as its database holds them, for exports, imports and re-encryption.
-// These work with every driver that lists its keys. The interfaces here are optional, and are called concurrently.
-package rawrow
+package driver
 
 import (
 	"context"
@@ -9,6 +7,9 @@ import (
 
 	"github.com/dapr/components-contrib/state"
 )
+
+// This file has the rows of a state store as its database holds them, for exports, imports and re-encryption.
+// These work with every driver that lists its keys. The interfaces here are optional, and are called concurrently.
 
 // The ContentType of a BulkGetResponse, if the database records whether a value was saved as JSON.
 const (
@@ -41,15 +42,15 @@ func (r *Row) TTL() *int {
 	return new(int(min(max(r.Expires.Unix()-time.Now().Unix(), 1), math.MaxInt32)))
 }
 
-// Reader is a driver that reads keys together with their values.
-type Reader interface {
+// RowReader is a driver that reads keys together with their values.
+type RowReader interface {
 	// ReadRows returns the first unexpired rows whose key has the prefix and is not less than from, in the order of their
 	// keys' bytes. It stops at maxRows, or after the row that exceeds maxBytes. The prefix is empty or ends with "|".
 	ReadRows(ctx context.Context, prefix, from string, maxRows, maxBytes int) ([]Row, error)
 }
 
-// Writer is a driver that writes rows faster or more exactly than its BulkSet.
-type Writer interface {
+// RowWriter is a driver that writes rows faster or more exactly than its BulkSet.
+type RowWriter interface {
 	// WriteRows creates or replaces rows, and ignores their ETags. Most rows are usually new. A call
 	// may be repeated after an error.
 	WriteRows(ctx context.Context, rows []Row) error
