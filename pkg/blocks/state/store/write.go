@@ -12,7 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/unconfirmed"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
@@ -229,7 +229,7 @@ func (c *Condition) etag() *string {
 // write.
 func Unanswered(err error) bool {
 	cutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
-	return cutOff || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, unconfirmed.Err)
+	return cutOff || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, driver.ErrUnconfirmed)
 }
 
 // DoWrite is outbound.Do for a write. If a declared retry finds a conflict, the previous attempt may have caused it.
@@ -247,9 +247,9 @@ func DoWrite(ctx context.Context, t *outbound.Target, operation int, write func(
 	if err == nil || sent.Load() < 2 {
 		return err
 	}
-	err = unconfirmed.Replace(err)
+	err = driver.ReplaceUnconfirmed(err)
 	if responded.Load() < sent.Load() && !Unanswered(err) { // some drivers have no ETagError for a first-write
-		return fmt.Errorf("%w: an earlier attempt got no response: %w", err, unconfirmed.Err)
+		return fmt.Errorf("%w: an earlier attempt got no response: %w", err, driver.ErrUnconfirmed)
 	}
 	return err
 }

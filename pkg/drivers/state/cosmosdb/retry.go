@@ -6,7 +6,7 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/unconfirmed"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
@@ -15,15 +15,15 @@ import (
 // azureretry.Watch would see only the outer one. It is also the key of the write in a context.
 type watcher struct{}
 
-func watch(ctx context.Context) (context.Context, *unconfirmed.Write) {
-	w := new(unconfirmed.Write)
+func watch(ctx context.Context) (context.Context, *driver.UnconfirmedWrite) {
+	w := new(driver.UnconfirmedWrite)
 	return context.WithValue(ctx, watcher{}, w), w
 }
 
 // Do implements policy.Policy. It also makes the connection of each request notice a silent server.
 func (watcher) Do(r *policy.Request) (*http.Response, error) {
 	response, err := r.WithContext(watchhttp.Context(r.Raw().Context())).Next()
-	if w, ok := r.Raw().Context().Value(watcher{}).(*unconfirmed.Write); ok && azureretry.IsLost(response, err) {
+	if w, ok := r.Raw().Context().Value(watcher{}).(*driver.UnconfirmedWrite); ok && azureretry.IsLost(response, err) {
 		w.Lost(err)
 	}
 	return response, err

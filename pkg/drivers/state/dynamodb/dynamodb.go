@@ -28,8 +28,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/unconfirmed"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
@@ -99,7 +99,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 		return err
 	}
 	c := s.condition(*r)
-	var attempts unconfirmed.Write
+	var attempts driver.UnconfirmedWrite
 	_, err = s.client.PutItem(ctx, &dynamodb.PutItemInput{
 		TableName: &s.table, Item: item, ConditionExpression: c.text, ExpressionAttributeNames: c.names, ExpressionAttributeValues: c.values,
 		ReturnValuesOnConditionCheckFailure: types.ReturnValuesOnConditionCheckFailureAllOld,
@@ -113,7 +113,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 // Delete implements state.Store.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	c := s.condition(*r)
-	var attempts unconfirmed.Write
+	var attempts driver.UnconfirmedWrite
 	_, err := s.client.DeleteItem(ctx, &dynamodb.DeleteItemInput{
 		TableName: &s.table, Key: s.key(r.Key), ConditionExpression: c.text, ExpressionAttributeNames: c.names, ExpressionAttributeValues: c.values,
 	}, watch(&attempts))

@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/unconfirmed"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // retryer is the client's own, with another decision about an error.
@@ -29,7 +29,7 @@ func retryIf(decide func(err error, byDefault bool) bool) func(*dynamodb.Options
 }
 
 // watch records the attempts that the client repeats although they may have taken effect.
-func watch(w *unconfirmed.Write) func(*dynamodb.Options) {
+func watch(w *driver.UnconfirmedWrite) func(*dynamodb.Options) {
 	return retryIf(func(err error, repeats bool) bool {
 		if repeats && !retry.IsErrorThrottles(retry.DefaultThrottles).IsErrorThrottle(err).Bool() {
 			w.Lost(err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/unconfirmed"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // flight is a batch that has a connection.
@@ -64,7 +64,7 @@ func (s *Sharer) send(ctx context.Context, f *flight) {
 func (s *Sharer) exchange(ctx context.Context, f *flight, results []result) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // no caller could recover it in the goroutine of a batch
-			err = fmt.Errorf("the driver has panicked: %v: %w", p, unconfirmed.Err)
+			err = fmt.Errorf("the driver has panicked: %v: %w", p, driver.ErrUnconfirmed)
 		}
 	}()
 	switch first := f.calls[0]; first.kind {

@@ -8,14 +8,14 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/unconfirmed"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
 
 // Watch returns a context in which a client retries as it does by default, and the record of its attempts. retries
 // is policy.RetryOptions.MaxRetries, which the context overrides. A silent server ends an attempt.
-func Watch(ctx context.Context, retries int32) (context.Context, *unconfirmed.Write) {
-	w := new(unconfirmed.Write)
+func Watch(ctx context.Context, retries int32) (context.Context, *driver.UnconfirmedWrite) {
+	w := new(driver.UnconfirmedWrite)
 	return policy.WithRetryOptions(watchhttp.Context(ctx), policy.RetryOptions{MaxRetries: retries, ShouldRetry: func(response *http.Response, err error) bool {
 		lost := IsLost(response, err)
 		if lost {
