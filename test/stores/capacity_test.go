@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -40,13 +40,13 @@ func lasting(seconds string) *contrib.SetRequest {
 func wantCapacity(t *testing.T, s component.Spec, fits, tooMuch *contrib.SetRequest) {
 	t.Helper()
 	t.Run("capacity", func(t *testing.T) {
-		driver := openChecked(t, s)
-		require.NoError(t, driver.CheckWrite(t.Context(), fits))
-		require.ErrorAs(t, driver.CheckWrite(t.Context(), tooMuch), new(*keyrule.Error))
-		got, err := driver.Get(t.Context(), &contrib.GetRequest{Key: fits.Key})
+		opened := openChecked(t, s)
+		require.NoError(t, opened.CheckWrite(t.Context(), fits))
+		require.ErrorAs(t, opened.CheckWrite(t.Context(), tooMuch), new(*driver.KeyError))
+		got, err := opened.Get(t.Context(), &contrib.GetRequest{Key: fits.Key})
 		require.NoError(t, err)
 		require.Empty(t, got.Data)
-		require.NoError(t, driver.Set(t.Context(), fits))
-		require.NoError(t, driver.Delete(t.Context(), &contrib.DeleteRequest{Key: fits.Key}))
+		require.NoError(t, opened.Set(t.Context(), fits))
+		require.NoError(t, opened.Delete(t.Context(), &contrib.DeleteRequest{Key: fits.Key}))
 	})
 }

@@ -13,7 +13,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -26,7 +26,7 @@ import (
 // Items are settings by key. An item without a value means that the key was deleted.
 type Items = map[string]*contrib.Item
 
-// Driver is the driver of a configuration store. If it cannot take every key, it is also a keyrule.Checker.
+// Driver is the driver of a configuration store. If it cannot take every key, it is also a driver.KeyChecker.
 type Driver interface {
 	Init(context.Context, contrib.Metadata) error
 	// Get reads the items with the keys, or all items if there are no keys.
@@ -137,7 +137,7 @@ func (b *Block) Get(ctx context.Context, storeName string, keys []string, metada
 
 // checkKeys returns an error if a key breaks the rule of the driver.
 func (s *store) checkKeys(keys []string) error {
-	if rule, ok := s.Driver.(keyrule.Checker); ok {
+	if rule, ok := s.Driver.(driver.KeyChecker); ok {
 		for _, key := range keys {
 			if err := rule.CheckKey(key); err != nil {
 				return errKeyRule(s.spec.Name, key, err)

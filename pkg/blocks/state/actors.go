@@ -11,7 +11,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
@@ -40,9 +40,9 @@ type ActorStore struct {
 	Scannable bool
 
 	appID string
-	slots SlotFinder      // may be nil
-	etags ETagPredictor   // may be nil
-	rule  keyrule.Checker // may be nil
+	slots SlotFinder        // may be nil
+	etags ETagPredictor     // may be nil
+	rule  driver.KeyChecker // may be nil
 }
 
 // NextETag predicts the ETag that a conditional write with this etag and metadata gives to its key. It returns "" if
@@ -60,13 +60,13 @@ func (s ActorStore) Key(actorType, id, key string) string {
 	return s.appID + store.Separator + actorType + store.Separator + id + store.Separator + key
 }
 
-// CheckKey returns a *keyrule.Error if the database cannot take a key of an actor.
+// CheckKey returns a *driver.KeyError if the database cannot take a key of an actor.
 func (s ActorStore) CheckKey(actorType, id, key string) error {
 	if s.rule == nil {
 		return nil
 	}
 	if err := s.rule.CheckKey(s.Key(actorType, id, key)); err != nil {
-		return &keyrule.Error{Rule: err.Error()}
+		return &driver.KeyError{Rule: err.Error()}
 	}
 	return nil
 }

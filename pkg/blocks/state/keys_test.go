@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -25,12 +25,12 @@ import (
 // short allows keys of 10 bytes.
 type short struct {
 	*library.InMemoryStore
-	keyrule.Rule
+	driver.KeyRule
 }
 
 func init() {
 	state.Drivers.Register("state.short", func(l *slog.Logger) contrib.Store {
-		return short{library.NewInMemoryStateStore(telemetry.ForDriver(l)).(*library.InMemoryStore), keyrule.Rule{MaxBytes: 10}}
+		return short{library.NewInMemoryStateStore(telemetry.ForDriver(l)).(*library.InMemoryStore), driver.KeyRule{MaxBytes: 10}}
 	})
 }
 

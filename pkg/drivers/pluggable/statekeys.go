@@ -1,6 +1,6 @@
 package pluggable
 
-import "github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+import "github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 
-// CheckKey implements keyrule.Checker. The protocol has keys as strings.
-func (*stateStore) CheckKey(key string) error { return keyrule.Rule{UTF8: true}.CheckKey(key) }
+// CheckKey implements driver.KeyChecker. The protocol has keys as strings.
+func (*stateStore) CheckKey(key string) error { return driver.KeyRule{UTF8: true}.CheckKey(key) }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -42,7 +42,7 @@ func TestMySQL(t *testing.T) {
 			saveText(t, b, "large", strconv.Quote(strings.Repeat("x", limit))),
 			b.Transact(t.Context(), "statestore", []state.Operation{{Type: "upsert", SaveRequest: large}}, nil),
 		} {
-			require.ErrorAs(t, err, new(*keyrule.Error))
+			require.ErrorAs(t, err, new(*driver.KeyError))
 			require.ErrorContains(t, err, "max_allowed_packet of 16777216 bytes")
 		}
 		require.NoError(t, saveText(t, b, "large", strconv.Quote(strings.Repeat("x", 1<<20))))

@@ -7,7 +7,6 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/jsonquery"
 )
@@ -22,7 +21,7 @@ type Capabilities struct {
 	Transactional    contrib.TransactionalStore
 	MaxOperations    int // of a transaction; no limit if below 1
 	Batches          BatchLimits
-	KeyRule          keyrule.Checker
+	KeyRule          KeyChecker
 	DropsPrefix      bool // keys are stored without their prefix, so all apps share them
 	HasDefaultTTL    bool // the database can have a time to live for all values, which -1 turns off
 	ReportsConflicts bool // see ConflictReporter
@@ -69,7 +68,7 @@ func Inspect(d contrib.Store) *Capabilities {
 		Features: d.Features(),
 
 		Batches:          BatchLimitsOf(d),
-		KeyRule:          as[keyrule.Checker](d),
+		KeyRule:          as[KeyChecker](d),
 		HasDefaultTTL:    is[interface{ HasDefaultTTL() }](d),
 		Unthrottled:      is[Unthrottled](d),
 		ReportsConflicts: is[ConflictReporter](d),

@@ -6,8 +6,6 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/base64"
-
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 )
 
 // This file lists the keys of a store in which a listing is expensive: the database may read all its rows, bill
@@ -83,7 +81,7 @@ func (s sealed) ScanKeys(ctx context.Context, r ScanRequest) (ScanPage, error) {
 			token, err = s.aead.Open(nil, nil, token, []byte(r.Prefix))
 		}
 		if err != nil {
-			return ScanPage{}, keyrule.Errorf("a token is valid only with the same prefix and sidecar, until the component reloads: list again without one")
+			return ScanPage{}, KeyErrorf("a token is valid only with the same prefix and sidecar, until the component reloads: list again without one")
 		}
 		r.Token = string(token)
 	}

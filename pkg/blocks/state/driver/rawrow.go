@@ -64,7 +64,7 @@ type ValueChecker interface {
 
 // WriteChecker is a slower ValueChecker, for limits that depend on the encoding, the expiry or the server's settings.
 type WriteChecker interface {
-	// CheckWrite returns a *keyrule.Error if the database cannot hold the row. It may call the server, but writes nothing.
+	// CheckWrite returns a *KeyError if the database cannot hold the row. It may call the server, but writes nothing.
 	CheckWrite(ctx context.Context, r *state.SetRequest) error
 }
 

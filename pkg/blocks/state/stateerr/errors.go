@@ -11,7 +11,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
@@ -94,14 +94,14 @@ func IllegalKey(store, key string) *apierror.Error {
 }
 
 // KeyRule says that a key breaks the rule of the store's driver. what names the key.
-func KeyRule(store, what string, rule *keyrule.Error) *apierror.Error {
+func KeyRule(store, what string, rule *driver.KeyError) *apierror.Error {
 	return About(store, reasonIllegalKey, apierror.New(CodeMalformed, http.StatusBadRequest, codes.InvalidArgument,
 		"state store %s cannot take %s: %w", store, what, rule)).WithField("key", rule.Rule)
 }
 
 // orKeyRule returns e, unless its cause is a key that the driver has refused.
 func orKeyRule(store string, e *apierror.Error) *apierror.Error {
-	var rule *keyrule.Error
+	var rule *driver.KeyError
 	if errors.As(e, &rule) {
 		return KeyRule(store, "a key of the request", rule)
 	}

@@ -14,7 +14,6 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -136,7 +135,7 @@ func (s *Store) checkKey(stored string) error {
 		return nil
 	}
 	if err := s.Can.KeyRule.CheckKey(stored); err != nil {
-		return stateerr.KeyRule(s.Name, fmt.Sprintf("the key %.100q", stored), &keyrule.Error{Rule: err.Error()})
+		return stateerr.KeyRule(s.Name, fmt.Sprintf("the key %.100q", stored), &driver.KeyError{Rule: err.Error()})
 	}
 	return nil
 }
@@ -144,5 +143,5 @@ func (s *Store) checkKey(stored string) error {
 // isMistake reports whether a driver's error is due to the request.
 func isMistake(err error) bool {
 	invalidTTL := strings.Contains(err.Error(), "incorrect value for metadata 'ttlInSeconds'") // the library's error has no type
-	return invalidTTL || errors.As(err, new(*contrib.ETagError)) || errors.As(err, new(*keyrule.Error))
+	return invalidTTL || errors.As(err, new(*contrib.ETagError)) || errors.As(err, new(*driver.KeyError))
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
@@ -21,9 +21,9 @@ func writableRows(ctx context.Context, s *store.Store, rows []importedRow, resul
 	writable := rows[:0]
 	for _, row := range rows {
 		set := s.RawSet(new(toWrite(s, row.Row)))
-		broken, err := outbound.Call(ctx, s.Target, store.OpGet, func(ctx context.Context) (*keyrule.Error, error) {
+		broken, err := outbound.Call(ctx, s.Target, store.OpGet, func(ctx context.Context) (*driver.KeyError, error) {
 			err := checker.CheckWrite(ctx, &set)
-			if rule, ok := errors.AsType[*keyrule.Error](err); ok {
+			if rule, ok := errors.AsType[*driver.KeyError](err); ok {
 				return rule, nil
 			}
 			return nil, err

@@ -32,7 +32,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
@@ -422,7 +422,7 @@ func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) (
 	}
 	for i, key := range keys {
 		if strings.Contains(id, "😀") { // as Cosmos DB
-			return items, keyrule.Errorf("a key must not contain emoji")
+			return items, driver.KeyErrorf("a key must not contain emoji")
 		}
 		if !s.env.lagging.Load() || !strings.HasPrefix(key, "history-") {
 			items[i] = s.env.rows[id+"||"+key]
@@ -441,7 +441,7 @@ func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations 
 		}
 		for _, o := range operations {
 			if limit := int(env.maxRow.Load()); limit > 0 && len(o.Value) > limit {
-				return keyrule.Errorf("a value must have at most %d bytes", limit)
+				return driver.KeyErrorf("a value must have at most %d bytes", limit)
 			}
 			if (o.ETag != "" || o.Concurrency == contrib.FirstWrite) && o.ETag != env.rows[id+"||"+o.Key].ETag {
 				return contrib.NewETagError(contrib.ETagMismatch, nil)

@@ -29,13 +29,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/configuration"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 )
 
 type store struct {
-	keyrule.Rule
+	driver.KeyRule
 
 	log     logger.Logger
 	pool    *pgpool.Pool
@@ -61,7 +61,7 @@ type settings struct {
 
 // New returns the driver.
 func New(l logger.Logger) configuration.Driver {
-	return &store{Rule: keyrule.Rule{UTF8: true, Forbidden: "\x00"}, log: l, listeners: make(map[string]*listener)}
+	return &store{KeyRule: driver.KeyRule{UTF8: true, Forbidden: "\x00"}, log: l, listeners: make(map[string]*listener)}
 }
 
 // Init connects to the server.

@@ -18,7 +18,6 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
@@ -62,22 +61,22 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 // DropsPrefix tells the building block whether all apps share their values, whatever the keyPrefix.
 func (s *store) DropsPrefix() bool { return s.dropsPrefix }
 
-// CheckKey implements keyrule.Checker.
+// CheckKey implements driver.KeyChecker.
 func (s *store) CheckKey(name string) error {
 	if _, key, ok := strings.Cut(name, "||"); ok && s.dropsPrefix {
 		name = key
 	}
 	switch {
 	case strings.Contains(name, `\`):
-		return keyrule.Errorf(`a key must not contain \, which the service takes for /: write / instead`)
+		return driver.KeyErrorf(`a key must not contain \, which the service takes for /: write / instead`)
 	case name == "":
-		return keyrule.Errorf("a key must not be empty")
+		return driver.KeyErrorf("a key must not be empty")
 	case name == "." || name == "..": // the URL would be that of the container or the account
-		return keyrule.Errorf("a key must not be . or ..")
+		return driver.KeyErrorf("a key must not be . or ..")
 	case strings.Count(name, "/") > 253:
-		return keyrule.Errorf("a key must have at most 253 slashes")
+		return driver.KeyErrorf("a key must have at most 253 slashes")
 	}
-	return keyrule.Rule{MaxCharacters: 1024, UTF8: true, NoControl: true}.CheckKey(name)
+	return driver.KeyRule{MaxCharacters: 1024, UTF8: true, NoControl: true}.CheckKey(name)
 }
 
 // Get implements state.Store.

@@ -20,7 +20,6 @@ import (
 	"github.com/gocql/gocql"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
@@ -37,7 +36,7 @@ const (
 
 type store struct {
 	state.BulkStore
-	keyrule.Rule
+	driver.KeyRule
 	driver.OneByOne // the requests share connections; a batch across partitions would only load its coordinator
 
 	sessions *reopen.Client[*gocql.Session]
@@ -48,7 +47,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(logger.Logger) state.Store {
-	s := &store{Rule: keyrule.Rule{MaxBytes: 65535, UTF8: true}}
+	s := &store{KeyRule: driver.KeyRule{MaxBytes: 65535, UTF8: true}}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }
@@ -181,7 +180,7 @@ func (*store) HasDefaultTTL() {}
 func (*store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	seconds, err := utils.ParseTTL64(r.Metadata)
 	if seconds != nil && *seconds > maxTTL {
-		return keyrule.Errorf("a value must expire within 20 years, or never")
+		return driver.KeyErrorf("a value must expire within 20 years, or never")
 	}
 	return err
 }

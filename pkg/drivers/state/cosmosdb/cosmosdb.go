@@ -27,7 +27,6 @@ import (
 	"github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
@@ -120,12 +119,12 @@ func (allPartitions) Do(r *policy.Request) (*http.Response, error) {
 	return r.Next()
 }
 
-// CheckKey implements keyrule.Checker.
+// CheckKey implements driver.KeyChecker.
 func (*store) CheckKey(key string) error {
 	if key == "." || key == ".." { // the URL would be that of the container
-		return keyrule.Errorf("a key must not be . or ..")
+		return driver.KeyErrorf("a key must not be . or ..")
 	}
-	return keyrule.Rule{MaxBytes: 1023, UTF8: true, NoControl: true, Forbidden: `/\`}.CheckKey(key)
+	return driver.KeyRule{MaxBytes: 1023, UTF8: true, NoControl: true, Forbidden: `/\`}.CheckKey(key)
 }
 
 // partitionOf returns the partition key of a request for a key.
@@ -134,7 +133,7 @@ func partitionOf(key string, md map[string]string) (string, error) {
 		key = named
 	}
 	if strings.ContainsFunc(key, func(c rune) bool { return c > 0xffff }) { // the client would send invalid JSON
-		return "", keyrule.Errorf("the partition key, which is the key by default, must not contain emoji or other characters above U+FFFF")
+		return "", driver.KeyErrorf("the partition key, which is the key by default, must not contain emoji or other characters above U+FFFF")
 	}
 	return key, nil
 }

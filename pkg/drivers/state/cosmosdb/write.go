@@ -12,7 +12,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // status returns the HTTP status of a failed call, or 0.
@@ -29,7 +29,7 @@ func explain(err error, status int, hasETag bool) error {
 	case status == http.StatusConflict, status == http.StatusPreconditionFailed, status == http.StatusNotFound && hasETag:
 		return state.NewETagError(state.ETagMismatch, err)
 	case status == http.StatusRequestEntityTooLarge:
-		return keyrule.Errorf("a key with its value, and a whole transaction, must have at most 2 MB")
+		return driver.KeyErrorf("a key with its value, and a whole transaction, must have at most 2 MB")
 	}
 	return err
 }
@@ -129,7 +129,7 @@ func partitionOfAll(r *state.TransactionalStateRequest) (partition string, err e
 			return "", err
 		}
 		if i > 0 && own != partition {
-			return "", keyrule.Errorf("all keys of a transaction must be in one partition: set the metadata partitionKey, for the transaction and for reads")
+			return "", driver.KeyErrorf("all keys of a transaction must be in one partition: set the metadata partitionKey, for the transaction and for reads")
 		}
 		partition = own
 	}
@@ -169,7 +169,7 @@ func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	}
 	item, err := s.encode(r, partition)
 	if len(item) > maxDocument {
-		return keyrule.Errorf("a document must have at most 2 MB, and this one has %d bytes; binary values count in base64", len(item))
+		return driver.KeyErrorf("a document must have at most 2 MB, and this one has %d bytes; binary values count in base64", len(item))
 	}
 	return err
 }

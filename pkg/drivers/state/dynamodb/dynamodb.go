@@ -29,7 +29,6 @@ import (
 	"github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
@@ -39,7 +38,7 @@ const maxItem = 400 << 10
 
 type store struct {
 	*library.StateStore
-	keyrule.Rule
+	driver.KeyRule
 
 	log     logger.Logger
 	client  *dynamodb.Client // the driver does not export its own
@@ -50,7 +49,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &store{StateStore: library.NewDynamoDBStateStore(log).(*library.StateStore), Rule: keyrule.Rule{MaxBytes: 2048, UTF8: true}, log: log}
+	return &store{StateStore: library.NewDynamoDBStateStore(log).(*library.StateStore), KeyRule: driver.KeyRule{MaxBytes: 2048, UTF8: true}, log: log}
 }
 
 // Init implements state.Store.
@@ -170,7 +169,7 @@ func (s *store) item(r *state.SetRequest) (attributes, error) {
 		data = raw
 	}
 	if size := len(r.Key) + len(data); size > maxItem {
-		return nil, keyrule.Errorf("a key and its value must have less than %d bytes together, and these have %d", maxItem, size)
+		return nil, driver.KeyErrorf("a key and its value must have less than %d bytes together, and these have %d", maxItem, size)
 	}
 	item["value"] = &types.AttributeValueMemberB{Value: data}
 	if isJSON && utf8.Valid(data) {
@@ -261,7 +260,7 @@ func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 		}
 	}
 	if size > maxItem {
-		return keyrule.Errorf("an item must have at most %d bytes with its key and ETag, and this one has %d", maxItem, size)
+		return driver.KeyErrorf("an item must have at most %d bytes with its key and ETag, and this one has %d", maxItem, size)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
@@ -292,7 +292,7 @@ const large = 512 << 10
 // Only the server knows its limit. A request has a key up to twice.
 func explain(err error, size int) error {
 	if errors.Is(err, rpctypes.ErrRequestTooLarge) || size > large && status.Code(err) == codes.ResourceExhausted {
-		return keyrule.Errorf("the keys and values of a request must fit into the server's --max-request-bytes, which is 1.5 MiB by default")
+		return driver.KeyErrorf("the keys and values of a request must fit into the server's --max-request-bytes, which is 1.5 MiB by default")
 	}
 	return fmt.Errorf("etcd: %w", err)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 )
 
@@ -44,12 +43,12 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	return s.Firestore.Init(ctx, md)
 }
 
-// CheckKey implements keyrule.Checker.
+// CheckKey implements driver.KeyChecker.
 func (*store) CheckKey(key string) error {
 	if len(key) >= 4 && strings.HasPrefix(key, "__") && strings.HasSuffix(key, "__") {
-		return keyrule.Errorf("a key must not both begin and end with two underscores")
+		return driver.KeyErrorf("a key must not both begin and end with two underscores")
 	}
-	return keyrule.Rule{MaxBytes: maxIndexed, UTF8: true}.CheckKey(key)
+	return driver.KeyRule{MaxBytes: maxIndexed, UTF8: true}.CheckKey(key)
 }
 
 // Get implements state.Store.
@@ -68,10 +67,10 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 
 func (s *store) checkSize(size int) error {
 	if size > maxIndexed && !s.settings.NoIndex {
-		return keyrule.Errorf("its value must have at most %d bytes, and has %d: set the metadata noIndex to true for values up to 1 MB", maxIndexed, size)
+		return driver.KeyErrorf("its value must have at most %d bytes, and has %d: set the metadata noIndex to true for values up to 1 MB", maxIndexed, size)
 	}
 	if size > maxValue {
-		return keyrule.Errorf("its value must have at most %d bytes, and has %d", maxValue, size)
+		return driver.KeyErrorf("its value must have at most %d bytes, and has %d", maxValue, size)
 	}
 	return nil
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/natsconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 )
@@ -182,7 +181,7 @@ func (s *store) Close() error {
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	value, err := utils.Marshal(r.Value, json.Marshal)
 	if limit := s.conn.MaxPayload(); int64(len(value)) > limit {
-		return keyrule.Errorf("a value must fit into the server's max_payload of %d bytes, and this one has %d", limit, len(value))
+		return driver.KeyErrorf("a value must fit into the server's max_payload of %d bytes, and this one has %d", limit, len(value))
 	}
 	return err
 }

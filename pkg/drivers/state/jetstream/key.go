@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // encoded begins a part of a key that is stored in base64.
@@ -25,13 +25,13 @@ func storedKey(key string) string {
 	return strings.Join(parts, ".")
 }
 
-// CheckKey implements keyrule.Checker. The server closes the connection after a line that exceeds its max_control_line.
+// CheckKey implements driver.KeyChecker. The server closes the connection after a line that exceeds its max_control_line.
 // A request's line has the key, the bucket's name twice, and an address for the response.
 func (s *store) CheckKey(key string) error {
 	const maxControlLine, rest = 4096, 96
 	limit := maxControlLine - rest - 2*len(s.settings.Bucket)
 	if length := len(storedKey(key)); length > limit {
-		return keyrule.Errorf("a key must have at most %d bytes with its prefix and in the encoding for NATS, and this one has %d", limit, length)
+		return driver.KeyErrorf("a key must have at most %d bytes with its prefix and in the encoding for NATS, and this one has %d", limit, length)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/dapr/components-contrib/state/utils"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 const (
@@ -32,7 +32,7 @@ func (s *store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 		return err
 	}
 	if seconds != nil && *seconds > math.MaxInt32-time.Now().Unix() {
-		return keyrule.Errorf("a value must expire before 19 January 2038, or never")
+		return driver.KeyErrorf("a value must expire before 19 January 2038, or never")
 	}
 	value, err := utils.Marshal(r.Value, json.Marshal)
 	size := len(r.Key) + len(value) + itemOverhead
@@ -45,7 +45,7 @@ func (s *store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 		return err
 	})
 	if err == nil && size > limit {
-		return keyrule.Errorf("a key and its value must fit into the server's --max-item-size of %d bytes, and these need %d", limit, size)
+		return driver.KeyErrorf("a key and its value must fit into the server's --max-item-size of %d bytes, and these need %d", limit, size)
 	}
 	return err
 }

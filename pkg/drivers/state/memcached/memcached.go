@@ -11,14 +11,13 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
 )
 
 type store struct {
 	// Memcached only names the features and the settings. It is not connected.
 	*library.Memcached
-	keyrule.Rule
+	driver.KeyRule
 	driver.OneByOne
 
 	log       logger.Logger
@@ -28,7 +27,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := &store{Memcached: library.NewMemCacheStateStore(log).(*library.Memcached), Rule: keyrule.Rule{MaxBytes: 250, NoControl: true, Forbidden: " "}, log: log}
+	s := &store{Memcached: library.NewMemCacheStateStore(log).(*library.Memcached), KeyRule: driver.KeyRule{MaxBytes: 250, NoControl: true, Forbidden: " "}, log: log}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }

@@ -27,7 +27,7 @@ import (
 	"go.mongodb.org/mongo-driver/mongo/writeconcern"
 	"go.mongodb.org/mongo-driver/x/mongo/driver/connstring"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
@@ -44,7 +44,7 @@ const maxIdleTime = time.Minute
 const defaultPoolSize = 100
 
 type store struct {
-	keyrule.Rule
+	driver.KeyRule
 
 	log         logger.Logger
 	client      *mongo.Client
@@ -58,7 +58,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &store{Rule: keyrule.Rule{UTF8: true, MaxBytes: 4 << 20}, log: log}
+	return &store{KeyRule: driver.KeyRule{UTF8: true, MaxBytes: 4 << 20}, log: log}
 }
 
 type settings struct {

@@ -12,7 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/mongo"
 	"go.mongodb.org/mongo-driver/mongo/options"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // maxDocument is the limit of the server for a document, in bytes.
@@ -25,7 +25,7 @@ func fieldsOf(r *state.SetRequest, etag string) (bson.M, error) {
 		return nil, err
 	}
 	if data, ok := r.Value.([]byte); ok && len(data) >= maxDocument {
-		return nil, keyrule.Errorf("a key and its value must have less than %d bytes together, and the value has %d", maxDocument, len(data))
+		return nil, driver.KeyErrorf("a key and its value must have less than %d bytes together, and the value has %d", maxDocument, len(data))
 	}
 	value, exact := encode(r.Value)
 	// The update is a pipeline, so that the server's clock decides about expiry.
@@ -121,7 +121,7 @@ func (*store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	fields["_id"] = r.Key
 	encoded, err := bson.Marshal(fields)
 	if len(encoded) > maxDocument {
-		return keyrule.Errorf("a document must have at most %d bytes, and this one has %d", maxDocument, len(encoded))
+		return driver.KeyErrorf("a document must have at most %d bytes, and this one has %d", maxDocument, len(encoded))
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 // keyBytes is the size of the column id: 255 characters have up to 1020 bytes in utf8mb4.
@@ -19,7 +19,7 @@ const keyBytes = 1020
 
 // column says how the table's column id stores and compares keys.
 type column struct {
-	rule      keyrule.Rule
+	rule      driver.KeyRule
 	bytes     int  // its size
 	bytewise  bool // all different keys are different
 	padded    bool // trailing spaces are ignored
@@ -37,7 +37,7 @@ func (s *Store) readColumn(ctx context.Context) (c column, err error) {
 	if !collation.Valid {
 		return binaryColumn(c.bytes), nil
 	}
-	c.rule = keyrule.Rule{MaxCharacters: characters, UTF8: true}
+	c.rule = driver.KeyRule{MaxCharacters: characters, UTF8: true}
 	c.collation = collation.String
 	// These are the names of the collations with NO PAD, in MySQL and in MariaDB.
 	c.padded = !strings.Contains(collation.String, "_0900_") && !strings.Contains(collation.String, "_nopad_")
@@ -46,7 +46,7 @@ func (s *Store) readColumn(ctx context.Context) (c column, err error) {
 }
 
 func binaryColumn(bytes int) column {
-	return column{rule: keyrule.Rule{MaxBytes: bytes}, bytes: bytes, bytewise: true}
+	return column{rule: driver.KeyRule{MaxBytes: bytes}, bytes: bytes, bytewise: true}
 }
 
 // distinguishKeys makes the server compare keys byte by byte. It changes only an empty
@@ -70,7 +70,7 @@ func (s *Store) distinguishKeys(ctx context.Context) (err error) {
 	return nil
 }
 
-// CheckKey implements keyrule.Checker. A server without strict mode would cut a long key, so that it becomes another one.
+// CheckKey implements driver.KeyChecker. A server without strict mode would cut a long key, so that it becomes another one.
 func (s *Store) CheckKey(key string) error { return s.id.rule.CheckKey(key) }
 
 // FoldsKeys tells an import whether the table takes different keys for the same one. CheckWrite refuses trailing spaces.
@@ -97,7 +97,7 @@ func (s *Store) checkPadding(ctx context.Context, key string) error {
 		return s.explain(err)
 	}
 	if stored != key {
-		return keyrule.Errorf("a key must not end with a space, unless you change the column id of table %s to VARBINARY(%d)", s.name, keyBytes)
+		return driver.KeyErrorf("a key must not end with a space, unless you change the column id of table %s to VARBINARY(%d)", s.name, keyBytes)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (s *Store) checkPadding(ctx context.Context, key string) error {
 // explain returns the rule for keys if err is about a character that the column lacks.
 func (s *Store) explain(err error) error {
 	if s.id.rule.UTF8 && is(err, mixedCollations, mixedCollationsOf3, mixedCollationsOfAll, incorrectString, impossibleConversion) {
-		return keyrule.Errorf("a key must have only characters of the character set of table %s, unless you change its column id to VARBINARY(%d)", s.name, keyBytes)
+		return driver.KeyErrorf("a key must have only characters of the character set of table %s, unless you change its column id to VARBINARY(%d)", s.name, keyBytes)
 	}
 	return err
 }

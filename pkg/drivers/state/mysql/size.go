@@ -8,7 +8,7 @@ import (
 
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
@@ -39,7 +39,7 @@ func (s *Store) checkSize(ctx context.Context, w *sqlstate.Write) error {
 	if err := s.queryValue(ctx, &limit, "SELECT @@global.max_allowed_packet"); err != nil || size <= limit { // it may have been raised
 		return err
 	}
-	return keyrule.Errorf("a key and its value must fit into the server's max_allowed_packet of %d bytes, and these need %d; binary values are sent in base64", limit, size)
+	return driver.KeyErrorf("a key and its value must fit into the server's max_allowed_packet of %d bytes, and these need %d; binary values are sent in base64", limit, size)
 }
 
 // CheckWrite implements driver.WriteChecker.
@@ -57,5 +57,5 @@ func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 	if err := s.queryValue(ctx, &fits, "SELECT VERSION() LIKE '%MariaDB%' AND FROM_UNIXTIME(?) IS NOT NULL", expires); err != nil || fits {
 		return err
 	}
-	return keyrule.Errorf("a value must expire before 19 January 2038 (2106 from MariaDB 11.5), or never")
+	return driver.KeyErrorf("a value must expire before 19 January 2038 (2106 from MariaDB 11.5), or never")
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
@@ -60,7 +59,7 @@ func (table) Refused(err error) bool {
 		// The classes are: invalid data, a violated constraint, and a signal in a trigger.
 		return slices.Contains([]string{"22", "23", "45"}, string(e.SQLState[:2])) || e.Number == checkViolated
 	}
-	return errors.As(err, new(*keyrule.Error)) || errors.Is(err, sqlstate.ErrConflict)
+	return errors.As(err, new(*driver.KeyError)) || errors.Is(err, sqlstate.ErrConflict)
 }
 
 func (t table) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone bool) (conflicts []int, err error) {

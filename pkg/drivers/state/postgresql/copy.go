@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
@@ -20,7 +19,7 @@ func (s *store) CheckValue(key string, _ []byte) error {
 	if s.layout == &cockroachDB {
 		return nil
 	}
-	return keyrule.Rule{MaxBytes: maxIndexed}.CheckKey(key)
+	return driver.KeyRule{MaxBytes: maxIndexed}.CheckKey(key)
 }
 
 // WriteRows implements driver.RowWriter.

@@ -20,7 +20,7 @@ import (
 	kit "github.com/dapr/kit/metadata"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
@@ -29,7 +29,7 @@ import (
 
 type store struct {
 	sqlstate.Sharer
-	keyrule.Rule // only the server can check the length, because it compresses keys
+	driver.KeyRule // only the server can check the length, because it compresses keys
 
 	log    logger.Logger
 	layout *layout
@@ -72,7 +72,7 @@ func NewV2(log logger.Logger) state.Store { return storeV2{store: newStore(log, 
 func NewCockroachDB(log logger.Logger) state.Store { return jsonStore{newStore(log, &cockroachDB)} }
 
 func newStore(log logger.Logger, l *layout) *store {
-	s := &store{Rule: keyrule.Rule{UTF8: true, Forbidden: "\x00"}, log: log, layout: l}
+	s := &store{KeyRule: driver.KeyRule{UTF8: true, Forbidden: "\x00"}, log: log, layout: l}
 	s.Writer = sqlstate.Writer{Table: s}
 	s.Server = server{s}
 	s.FencedOnly = l == &cockroachDB // unrelated keys are in different ranges, which makes a transaction slower

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
@@ -61,7 +61,7 @@ func (*store) Aborted(err error) bool {
 func (*store) Refused(err error) bool {
 	// The classes are: invalid data, a violated constraint, a limit, and an exception in a trigger.
 	ofData := slices.ContainsFunc([]string{"22", "23", "54", "P0"}, func(class string) bool { return strings.HasPrefix(pgpool.Code(err), class) })
-	return ofData || errors.As(err, new(*keyrule.Error))
+	return ofData || errors.As(err, new(*driver.KeyError))
 }
 
 // Commit implements sqlstate.Server.
@@ -98,7 +98,7 @@ func (s server) Commit(ctx context.Context, writes []sqlstate.Write, limitLockWa
 	case code == lockNotAvailable:
 		failure.Locked = limitLockWait
 	case code == programLimitExceeded && slices.ContainsFunc(writes, func(w sqlstate.Write) bool { return len(w.Key) > maxIndexed }):
-		failure.Err = keyrule.Errorf("a key must have at most %d bytes with its prefix, after the server has compressed it", maxIndexed)
+		failure.Err = driver.KeyErrorf("a key must have at most %d bytes with its prefix, after the server has compressed it", maxIndexed)
 	}
 	return nil, failure
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 )
 
@@ -228,7 +228,7 @@ func (s *Store) outcome(c call, failed int, err error) error {
 	switch {
 	case crossesSlots(err):
 		s.sharded.Store(true) // the database may have got its shards since it was opened
-		return keyrule.Errorf("on Redis Cluster, all keys of a transaction must be in the same hash slot: " +
+		return driver.KeyErrorf("on Redis Cluster, all keys of a transaction must be in the same hash slot: " +
 			"put the same word in braces into each, or set keyPrefix to one, such as {shop}")
 	case err != nil:
 		return fmt.Errorf("redis: write: %w", err)

@@ -28,7 +28,6 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
@@ -109,18 +108,18 @@ func (s *store) hasTextKeys() bool {
 	return s.settings.KeyType == "" || s.settings.KeyType == string(v1.StringKeyType)
 }
 
-// CheckKey implements keyrule.Checker.
+// CheckKey implements driver.KeyChecker.
 func (s *store) CheckKey(key string) error {
 	if !s.hasTextKeys() {
 		return nil // the server refuses what is no number or no UUID
 	}
 	if n := len(utf16.Encode([]rune(key))); n > s.settings.KeyLength {
-		return keyrule.Errorf("a key must have at most %d characters of UTF-16 with its prefix (metadata keyLength), and this one has %d", s.settings.KeyLength, n)
+		return driver.KeyErrorf("a key must have at most %d characters of UTF-16 with its prefix (metadata keyLength), and this one has %d", s.settings.KeyLength, n)
 	}
 	if strings.HasSuffix(key, " ") {
-		return keyrule.Errorf("a key must not end with a space, which the server ignores: leave it out, also for a stored value")
+		return driver.KeyErrorf("a key must not end with a space, which the server ignores: leave it out, also for a stored value")
 	}
-	return keyrule.Rule{UTF8: true, Forbidden: "\x00"}.CheckKey(key)
+	return driver.KeyRule{UTF8: true, Forbidden: "\x00"}.CheckKey(key)
 }
 
 // readsInBulk reports whether the driver's BulkGet works. It compares a UUID's bytes with the requested text, and then

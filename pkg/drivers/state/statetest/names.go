@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -46,7 +46,7 @@ func refused(t *testing.T, name string, err error) bool {
 	if err == nil {
 		return false
 	}
-	var broken *keyrule.Error
+	var broken *driver.KeyError
 	if !errors.As(err, &broken) {
 		t.Fatalf("%.60q neither works nor is refused with a rule: %.500s", name, err)
 	}

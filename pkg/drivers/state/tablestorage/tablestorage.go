@@ -23,7 +23,6 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
@@ -53,13 +52,13 @@ func New(log logger.Logger) state.Store {
 	return s
 }
 
-// CheckKey implements keyrule.Checker. The prefix is the entity's partition key, and the rest is its row key.
+// CheckKey implements driver.KeyChecker. The prefix is the entity's partition key, and the rest is its row key.
 func (store) CheckKey(key string) error {
 	if strings.ContainsFunc(key, unicode.IsControl) {
-		return keyrule.Errorf("a key must not contain control characters")
+		return driver.KeyErrorf("a key must not contain control characters")
 	}
 	for part := range strings.SplitSeq(key, "||") {
-		if err := (keyrule.Rule{MaxCharacters: 1024, UTF8: true, Forbidden: `/\#?`}).CheckKey(part); err != nil {
+		if err := (driver.KeyRule{MaxCharacters: 1024, UTF8: true, Forbidden: `/\#?`}).CheckKey(part); err != nil {
 			return err
 		}
 	}
@@ -110,7 +109,7 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 	// The documented limit for a key is both 1024 characters and 1 KiB. So the server decides about those in between.
 	longKey := len(utf16.Encode([]rune(stored(r.Key)))) > 512
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && (e.ErrorCode == "PropertyValueTooLarge" || longKey && e.StatusCode == http.StatusBadRequest) {
-		return keyrule.Errorf("in UTF-16, a key must have at most 1 KiB and its value at most 64 KiB")
+		return driver.KeyErrorf("in UTF-16, a key must have at most 1 KiB and its value at most 64 KiB")
 	}
 	return err
 }
@@ -127,7 +126,7 @@ func (s store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 		limit, size = maxCosmosEntity, len(r.Key)+len(text)
 	}
 	if size > limit {
-		return keyrule.Errorf("a value must have at most %d bytes in the service's encoding, and this one has %d", limit, size)
+		return driver.KeyErrorf("a value must have at most %d bytes in the service's encoding, and this one has %d", limit, size)
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
 
@@ -43,14 +42,14 @@ func (s store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	return s.CFWorkersKV.Delete(watchhttp.Context(ctx), r)
 }
 
-// CheckKey implements keyrule.Checker. The driver's worker uses a key as it is in the URL, without decoding it.
+// CheckKey implements driver.KeyChecker. The driver's worker uses a key as it is in the URL, without decoding it.
 func (store) CheckKey(key string) error {
 	const maxBytes = 512
 	if key == "." || key == ".." {
-		return keyrule.Errorf("a key must not be . or ..")
+		return driver.KeyErrorf("a key must not be . or ..")
 	}
 	if n := len(url.PathEscape(key)); n > maxBytes {
-		return keyrule.Errorf("a key must have at most %d bytes with its prefix when it is escaped for a URL, and this one has %d", maxBytes, n)
+		return driver.KeyErrorf("a key must have at most %d bytes with its prefix when it is escaped for a URL, and this one has %d", maxBytes, n)
 	}
 	return nil
 }
@@ -63,11 +62,11 @@ func (store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 		return err
 	}
 	if seconds != nil && *seconds > 0 && *seconds < 60 {
-		return keyrule.Errorf("a time to live must be at least 60 seconds: import again in a minute, when the value has expired")
+		return driver.KeyErrorf("a time to live must be at least 60 seconds: import again in a minute, when the value has expired")
 	}
 	value, err := utils.Marshal(r.Value, json.Marshal)
 	if len(value) > maxValue {
-		return keyrule.Errorf("a value must have at most %d bytes, and this one has %d", maxValue, len(value))
+		return driver.KeyErrorf("a value must have at most %d bytes, and this one has %d", maxValue, len(value))
 	}
 	return err
 }

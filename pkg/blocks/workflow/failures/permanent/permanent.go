@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/keyrule"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 )
@@ -17,9 +17,9 @@ import (
 // FromWorker is for the errors of workers.Pool.
 func FromWorker(err error) bool { return errors.As(err, new(*workers.TooLargeError)) }
 
-// FromStore is for the errors of record.Store. A driver declares its limits for keys and values with a *keyrule.Error.
+// FromStore is for the errors of record.Store. A driver declares its limits for keys and values with a *driver.KeyError.
 func FromStore(err error) bool {
-	return errors.Is(err, record.ErrInvalid) || errors.As(err, new(*keyrule.Error))
+	return errors.Is(err, record.ErrInvalid) || errors.As(err, new(*driver.KeyError))
 }
 
 // FromScheduler is for the errors of the scheduler. One that is full or does not know the sidecar can be repaired.
