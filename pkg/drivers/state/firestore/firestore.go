@@ -12,7 +12,6 @@ import (
 	"github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 )
 
 // maxIndexed is the limit of the service for a key or a value in an index, in bytes.
@@ -53,12 +52,12 @@ func (*store) CheckKey(key string) error {
 
 // Get implements state.Store.
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	return textvalue.Decode(s.Firestore.Get(ctx, r))
+	return driver.DecodeText(s.Firestore.Get(ctx, r))
 }
 
 // Set implements state.Store.
 func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
-	r = textvalue.Encode(*r)
+	r = driver.EncodeText(*r)
 	if err := s.checkSize(len(r.Value.([]byte))); err != nil {
 		return err
 	}
@@ -77,5 +76,5 @@ func (s *store) checkSize(size int) error {
 
 // CheckWrite implements driver.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
-	return s.checkSize(len(textvalue.Encode(*r).Value.([]byte)))
+	return s.checkSize(len(driver.EncodeText(*r).Value.([]byte)))
 }

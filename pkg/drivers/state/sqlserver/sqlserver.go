@@ -28,7 +28,6 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
@@ -141,7 +140,7 @@ func (s *store) BatchLimits() driver.BatchLimits {
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
 	response, err := s.libraryStore.Get(ctx, r)
 	if s.onlyText {
-		response, err = textvalue.Decode(response, err)
+		response, err = driver.DecodeText(response, err)
 	}
 	if err != nil {
 		return nil, err
@@ -210,7 +209,7 @@ func (s *store) prepare(r state.SetRequest) *state.SetRequest {
 		r.Options.Concurrency = "" // the stored procedure checks the etag anyway, and then throws no error
 	}
 	if s.onlyText {
-		return textvalue.Encode(r)
+		return driver.EncodeText(r)
 	}
 	return &r
 }

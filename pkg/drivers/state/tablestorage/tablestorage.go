@@ -23,7 +23,6 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
@@ -71,7 +70,7 @@ func stored(key string) string { return strings.ReplaceAll(key, "'", "''") }
 
 // Get implements state.Store.
 func (s store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	return textvalue.Decode(s.StateStore.Get(watchhttp.Context(ctx), &state.GetRequest{Key: stored(r.Key)}))
+	return driver.DecodeText(s.StateStore.Get(watchhttp.Context(ctx), &state.GetRequest{Key: stored(r.Key)}))
 }
 
 // Delete implements state.Store.
@@ -105,7 +104,7 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 		}
 	}
 	ctx, attempts := azureretry.Watch(ctx, 0)
-	err := attempts.Result(write(ctx, textvalue.Encode(*r)))
+	err := attempts.Result(write(ctx, driver.EncodeText(*r)))
 	// The documented limit for a key is both 1024 characters and 1 KiB. So the server decides about those in between.
 	longKey := len(utf16.Encode([]rune(stored(r.Key)))) > 512
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && (e.ErrorCode == "PropertyValueTooLarge" || longKey && e.StatusCode == http.StatusBadRequest) {
@@ -120,7 +119,7 @@ func (store) ReportsConflicts() {}
 // CheckWrite implements driver.WriteChecker.
 func (s store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	limit := maxProperty
-	text := string(textvalue.Encode(*r).Value.([]byte))
+	text := string(driver.EncodeText(*r).Value.([]byte))
 	size := 2 * len(utf16.Encode([]rune(text)))
 	if *cosmosModeField.Of(s.StateStore) {
 		limit, size = maxCosmosEntity, len(r.Key)+len(text)

@@ -1,4 +1,4 @@
-package textvalue_test
+package driver_test
 
 import (
 	"testing"
@@ -7,12 +7,12 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/driver/textvalue"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 )
 
 func TestFormat(t *testing.T) {
 	for value, stored := range map[string]string{`{"é": 1}`: `{"é": 1}`, "\x00\xff": "dapr-base64-v1:AP8="} {
-		require.Equal(t, []byte(stored), textvalue.Encode(state.SetRequest{Value: []byte(value)}).Value)
+		require.Equal(t, []byte(stored), driver.EncodeText(state.SetRequest{Value: []byte(value)}).Value)
 	}
 }
 
@@ -21,9 +21,9 @@ func FuzzValues(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
-		stored := textvalue.Encode(state.SetRequest{Value: value}).Value.([]byte)
+		stored := driver.EncodeText(state.SetRequest{Value: value}).Value.([]byte)
 		require.True(t, utf8.Valid(stored))
-		got, err := textvalue.Decode(&state.GetResponse{Data: stored}, nil)
+		got, err := driver.DecodeText(&state.GetResponse{Data: stored}, nil)
 		require.NoError(t, err)
 		require.Equal(t, string(value), string(got.Data))
 	})

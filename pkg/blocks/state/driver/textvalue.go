@@ -1,6 +1,4 @@
-// Package textvalue keeps binary values in databases that only have a place for text. Text is stored
-// as it is, so that Dapr and other programs can read it.
-package textvalue
+package driver
 
 import (
 	"bytes"
@@ -11,12 +9,15 @@ import (
 	"github.com/dapr/components-contrib/state"
 )
 
+// This file keeps binary values in databases that only have a place for text. Text is stored
+// as it is, so that Dapr and other programs can read it.
+
 // marker is before a value in base64.
 const marker = "dapr-base64-v1:"
 
-// Encode returns the request with a value that is a []byte of valid UTF-8. The value of r must be a
+// EncodeText returns the request with a value that is a []byte of valid UTF-8. The value of r must be a
 // []byte or a json.RawMessage.
-func Encode(r state.SetRequest) *state.SetRequest {
+func EncodeText(r state.SetRequest) *state.SetRequest {
 	value, _ := r.Value.([]byte)
 	if text, ok := r.Value.(json.RawMessage); ok {
 		value = text
@@ -28,8 +29,8 @@ func Encode(r state.SetRequest) *state.SetRequest {
 	return &r
 }
 
-// Decode takes the results of a driver's Get, and returns them with the value that Encode was given.
-func Decode(r *state.GetResponse, err error) (*state.GetResponse, error) {
+// DecodeText takes the results of a driver's Get, and returns them with the value that EncodeText was given.
+func DecodeText(r *state.GetResponse, err error) (*state.GetResponse, error) {
 	if err != nil {
 		return nil, err
 	}
