@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 )
@@ -170,8 +169,8 @@ func (e *reencryption) encrypt(row *store.ExaminedRow) []byte {
 
 // inClear returns what the store has for an actor's value without encryption.
 func inClear(value []byte) []byte {
-	if envelope.Is(value) {
-		return envelope.Escape(value)
+	if store.IsEnvelope(value) {
+		return store.EscapeEnvelope(value)
 	}
 	return value
 }

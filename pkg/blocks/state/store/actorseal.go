@@ -15,7 +15,6 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -45,7 +44,7 @@ const keepUnreadable = 5 * time.Minute
 type Sealer struct {
 	store string
 	// Keys is empty if the store has none. The first one seals, if on is set.
-	Keys []envelope.Key
+	Keys []EnvelopeKey
 	On   bool
 	// Forgotten is true if the store has an encryption key and holds actor state, but its component does not mention
 	// the setting.
@@ -133,7 +132,7 @@ func (s *Store) TransactSealed(ctx context.Context, actorType string, operations
 
 // seal replaces the value of an operation with what the store gets. An empty value stays empty, because it means "none".
 func (s *Sealer) seal(actorType, prefix string, o *Operation) error {
-	looksSealed := envelope.Is(o.Value)
+	looksSealed := IsEnvelope(o.Value)
 	switch {
 	case looksSealed && reservedactor.Is(actorType):
 		// A workflow has read a row with Item.Err, and would wrap it in a second envelope.
@@ -141,7 +140,7 @@ func (s *Sealer) seal(actorType, prefix string, o *Operation) error {
 	case s.On && len(o.Value) > 0 && hasPayload(actorType, o.Key):
 		o.Value = s.Keys[0].Seal(prefix+o.Key, o.Value)
 	case looksSealed:
-		o.Value = envelope.Escape(o.Value)
+		o.Value = EscapeEnvelope(o.Value)
 	default:
 		return nil
 	}
@@ -163,10 +162,10 @@ func (s *Sealer) Open(actorType, prefix, key string, item *Item) {
 		}
 		return
 	}
-	if !envelope.Is(item.Data) {
+	if !IsEnvelope(item.Data) {
 		return
 	}
-	value, err := envelope.Open(s.Keys, prefix+key, item.Data)
+	value, err := OpenEnvelope(s.Keys, prefix+key, item.Data)
 	if err == nil {
 		item.Data = value
 		return

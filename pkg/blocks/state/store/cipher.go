@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
@@ -48,7 +47,7 @@ type EncryptionKey struct {
 	// setting says where the component has the key.
 	setting   string
 	aead      gocipher.AEAD
-	forActors envelope.Key
+	forActors EnvelopeKey
 }
 
 // newCipher returns the component's cipher, or nil if the component has no
@@ -111,7 +110,7 @@ func (k *EncryptionKey) parse(hexKey string) error {
 	if k.aead, err = gocipher.NewGCM(block); err != nil {
 		return err
 	}
-	k.forActors, err = envelope.NewKey(key)
+	k.forActors, err = NewEnvelopeKey(key)
 	return err
 }
 

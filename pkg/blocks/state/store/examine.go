@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 )
 
 // This file finds out how stored rows are encrypted, for the census and for re-encryption.
@@ -36,7 +35,7 @@ type ExaminedRow struct {
 	AppRow
 	Form RowForm
 	// KeyID is set for FormEncrypted and FormKeyMissing.
-	KeyID envelope.KeyID
+	KeyID KeyID
 	// Plain is the value that readers are meant to see.
 	Plain []byte
 }
@@ -115,12 +114,12 @@ func (s *Sealer) examine(row *ExaminedRow) {
 		}
 		return
 	}
-	id, encrypted := envelope.KeyOf(row.Value)
-	plain, err := envelope.Open(s.Keys, row.Key, row.Value)
+	id, encrypted := EnvelopeKeyOf(row.Value)
+	plain, err := OpenEnvelope(s.Keys, row.Key, row.Value)
 	row.KeyID = id
 	row.Plain = plain
 	switch {
-	case encrypted && !slices.ContainsFunc(s.Keys, func(k envelope.Key) bool { return k.ID == id }):
+	case encrypted && !slices.ContainsFunc(s.Keys, func(k EnvelopeKey) bool { return k.ID == id }):
 		row.Form = FormKeyMissing
 	case err != nil:
 		row.Form = FormUnreadable

@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -122,7 +121,7 @@ func (e *exporter) value(stored *store.AppRow) error {
 
 func (e *exporter) actorRow(stored *store.AppRow) error {
 	row, sealer := portable(stored), e.store.Sealer
-	_, encrypted := envelope.KeyOf(row.Value)
+	_, encrypted := store.EnvelopeKeyOf(row.Value)
 	switch {
 	case stored.Name == store.OwnerRow && namesJournal(row.Value):
 		// The actor's next activation finishes the committed transaction.
@@ -134,7 +133,7 @@ func (e *exporter) actorRow(stored *store.AppRow) error {
 		row.Value = sealer.Marked(bytes.TrimPrefix(row.Value, []byte(instanceindex.Signature)))
 		row.JSON = false
 	case !encrypted && sealer.Encrypts(stored):
-		plain, err := envelope.Open(nil, stored.Key, row.Value)
+		plain, err := store.OpenEnvelope(nil, stored.Key, row.Value)
 		if err != nil {
 			return fmt.Errorf("cannot export the %s of state store %s: %w", row, e.store.Name, err)
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/store/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/transfer/jsondigest"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
@@ -100,7 +99,7 @@ func translateActorRow(s *store.Store, row *importedRow) (err error) {
 		return err
 	}
 	sourceKey := s.AppID + store.Separator + row.source.Actor + store.Separator + row.source.Key
-	_, encrypted := envelope.KeyOf(row.Value)
+	_, encrypted := store.EnvelopeKeyOf(row.Value)
 	if encrypted && s.Cipher == nil {
 		return errMissingKey
 	}
@@ -149,7 +148,7 @@ func plainValue(s *store.Store, row *store.AppRow, key string, stored []byte) ([
 	case store.IsInstanceRow(row.ActorType, row.Name):
 		return bytes.TrimSuffix(bytes.TrimPrefix(stored, []byte(instanceindex.Signature)), []byte(store.SealMark)), nil
 	}
-	return envelope.Open(s.Sealer.Keys, key, stored)
+	return store.OpenEnvelope(s.Sealer.Keys, key, stored)
 }
 
 // matches reports whether a stored row has the value and the expiry of an imported one, and whether with other bytes.

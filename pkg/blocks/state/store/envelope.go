@@ -1,10 +1,4 @@
-// Package envelope encrypts the value of one row of a state store. An envelope of version 1 is
-//
-//	magic, the byte 1, the key's ID, a nonce, the ciphertext with its tag
-//
-// The cipher is XChaCha20-Poly1305, with the row's name as associated data. AES-GCM allows only 2³² random nonces
-// for a key, which busy workflows use up within days.
-package envelope
+package store
 
 import (
 	"bytes"
@@ -19,6 +13,13 @@ import (
 
 	"golang.org/x/crypto/chacha20poly1305"
 )
+
+// This file encrypts the value of one row of a state store. An envelope of version 1 is
+//
+//	magic, the byte 1, the key's ID, a nonce, the ciphertext with its tag
+//
+// The cipher is XChaCha20-Poly1305, with the row's name as associated data. AES-GCM allows only 2³² random nonces
+// for a key, which busy workflows use up within days.
 
 // magic begins each envelope. No text, JSON or protobuf message begins so.
 const magic = "\x00\xffsealed"
@@ -42,24 +43,24 @@ type KeyID [idSize]byte
 
 func (id KeyID) String() string { return hex.EncodeToString(id[:]) }
 
-// Key seals and opens envelopes. It is safe for concurrent use.
-type Key struct {
+// EnvelopeKey seals and opens envelopes. It is safe for concurrent use.
+type EnvelopeKey struct {
 	ID   KeyID
 	aead cipher.AEAD
 }
 
-// NewKey derives a Key from a secret, which may also be in use with another cipher.
-func NewKey(secret []byte) (Key, error) {
+// NewEnvelopeKey derives a EnvelopeKey from a secret, which may also be in use with another cipher.
+func NewEnvelopeKey(secret []byte) (EnvelopeKey, error) {
 	derived, err := hkdf.Key(sha256.New, secret, nil, "dapr envelope v1", idSize+chacha20poly1305.KeySize)
 	if err != nil {
-		return Key{}, err
+		return EnvelopeKey{}, err
 	}
 	aead, err := chacha20poly1305.NewX(derived[idSize:])
-	return Key{ID: KeyID(derived[:idSize]), aead: aead}, err
+	return EnvelopeKey{ID: KeyID(derived[:idSize]), aead: aead}, err
 }
 
 // Seal returns the envelope of a value for the row with a name.
-func (k Key) Seal(name string, value []byte) []byte {
+func (k EnvelopeKey) Seal(name string, value []byte) []byte {
 	sealed := make([]byte, headerSize+nonceSize, headerSize+nonceSize+len(value)+k.aead.Overhead())
 	copy(sealed, magic)
 	sealed[len(magic)] = encrypted
@@ -69,23 +70,23 @@ func (k Key) Seal(name string, value []byte) []byte {
 	return k.aead.Seal(sealed, nonce, value, []byte(name))
 }
 
-// Is reports whether a stored value claims to be an envelope.
-func Is(stored []byte) bool { return bytes.HasPrefix(stored, []byte(magic)) }
+// IsEnvelope reports whether a stored value claims to be an envelope.
+func IsEnvelope(stored []byte) bool { return bytes.HasPrefix(stored, []byte(magic)) }
 
-// Escape returns the envelope that holds a value in clear text. Only a value for which Is holds needs one.
-func Escape(value []byte) []byte { return slices.Concat([]byte(magic), []byte{escaped}, value) }
+// EscapeEnvelope returns the envelope that holds a value in clear text. Only a value for which IsEnvelope holds needs one.
+func EscapeEnvelope(value []byte) []byte { return slices.Concat([]byte(magic), []byte{escaped}, value) }
 
-// KeyOf returns the ID of the key that a stored value needs. ok is false if it names none.
-func KeyOf(stored []byte) (id KeyID, ok bool) {
-	if !Is(stored) || len(stored) < headerSize || stored[len(magic)] != encrypted {
+// EnvelopeKeyOf returns the ID of the key that a stored value needs. ok is false if it names none.
+func EnvelopeKeyOf(stored []byte) (id KeyID, ok bool) {
+	if !IsEnvelope(stored) || len(stored) < headerSize || stored[len(magic)] != encrypted {
 		return id, false
 	}
 	return KeyID(stored[len(magic)+1 : headerSize]), true
 }
 
-// Open returns the value of the row with a name. A stored value that is no envelope is returned as it is.
-func Open(keys []Key, name string, stored []byte) ([]byte, error) {
-	if !Is(stored) || len(stored) == len(magic) {
+// OpenEnvelope returns the value of the row with a name. A stored value that is no envelope is returned as it is.
+func OpenEnvelope(keys []EnvelopeKey, name string, stored []byte) ([]byte, error) {
+	if !IsEnvelope(stored) || len(stored) == len(magic) {
 		return stored, nil
 	}
 	switch version := stored[len(magic)]; {
@@ -96,8 +97,8 @@ func Open(keys []Key, name string, stored []byte) ([]byte, error) {
 	case len(stored) < headerSize+nonceSize:
 		return nil, errDamaged
 	}
-	id, _ := KeyOf(stored)
-	i := slices.IndexFunc(keys, func(k Key) bool { return k.ID == id })
+	id, _ := EnvelopeKeyOf(stored)
+	i := slices.IndexFunc(keys, func(k EnvelopeKey) bool { return k.ID == id })
 	if i < 0 {
 		return nil, fmt.Errorf("the encryption key with the ID %s is missing: add it to the component's oldEncryptionKeys", id)
 	}
