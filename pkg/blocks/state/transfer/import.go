@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/transfer/jsondigest"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -223,7 +222,7 @@ func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) err
 func toWrite(s *store.Store, row driver.Row) driver.Row {
 	// JSON that the database would refuse or damage is stored as bytes. MySQL, for example, rounds long numbers.
 	if row.JSON {
-		_, row.JSON = jsondigest.Of(row.Value)
+		_, row.JSON = jsonDigest(row.Value)
 	}
 	if row.JSON && s.Can.RowWriter == nil && s.Can.Querier == nil {
 		_, row.JSON = driver.DecodableJSON(row.Value)

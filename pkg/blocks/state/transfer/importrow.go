@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/blocks/state/transfer/jsondigest"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
@@ -162,8 +161,8 @@ func matches(s *store.Store, row *importedRow, stored *driver.Row) (equal, refor
 	case !row.JSON:
 		return false, false
 	}
-	want, wantValid := jsondigest.Of(row.plain)
-	got, gotValid := jsondigest.Of(plain)
+	want, wantValid := jsonDigest(row.plain)
+	got, gotValid := jsonDigest(plain)
 	equal = wantValid && gotValid && want == got
 	return equal, equal
 }

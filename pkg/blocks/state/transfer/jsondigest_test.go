@@ -1,4 +1,4 @@
-package jsondigest_test
+package transfer
 
 import (
 	"bytes"
@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/pkg/blocks/state/transfer/jsondigest"
 )
 
 // spellings has the texts of one value in each group.
@@ -26,11 +24,11 @@ func TestOnlyEqualValuesShareADigest(t *testing.T) {
 	}
 	seen := make(map[uint64]string)
 	for _, group := range groups {
-		want, _ := jsondigest.Of([]byte(group[0]))
+		want, _ := jsonDigest([]byte(group[0]))
 		require.Empty(t, seen[want], group[0])
 		seen[want] = group[0]
 		for _, text := range group {
-			got, ok := jsondigest.Of([]byte(text))
+			got, ok := jsonDigest([]byte(text))
 			require.True(t, ok, text)
 			require.Equal(t, want, got, text)
 		}
@@ -40,7 +38,7 @@ func TestOnlyEqualValuesShareADigest(t *testing.T) {
 func TestWhatADatabaseMayDamage(t *testing.T) {
 	deep := strings.Repeat("[", 100) + strings.Repeat("]", 100)
 	for _, text := range []string{``, `{"a":1,"a":2}`, `"\u0000"`, `"\ud83d"`, "\"\xff\"", `1e999`, `01`, `[1,]`, `1 1`, `"\`, deep} {
-		_, ok := jsondigest.Of([]byte(text))
+		_, ok := jsonDigest([]byte(text))
 		require.False(t, ok, text)
 	}
 }
@@ -57,7 +55,7 @@ func FuzzOf(f *testing.F) {
 		f.Add([]byte(group[1]))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		want, ok := jsondigest.Of(text)
+		want, ok := jsonDigest(text)
 		if !ok {
 			return
 		}
@@ -66,7 +64,7 @@ func FuzzOf(f *testing.F) {
 		require.NoError(t, err)
 		reformatted, err := json.MarshalIndent(value, "", " ")
 		require.NoError(t, err)
-		got, _ := jsondigest.Of(reformatted)
+		got, _ := jsonDigest(reformatted)
 		require.Equal(t, want, got)
 	})
 }
@@ -76,7 +74,7 @@ func BenchmarkOf(b *testing.B) {
 	text := []byte(`{"id":17,"status":"open","tags":["a","b"],"text":"` + strings.Repeat("word ", 190) + `"}`)
 	b.Run("digest", func(b *testing.B) {
 		for b.Loop() {
-			jsondigest.Of(text)
+			jsonDigest(text)
 		}
 	})
 	b.Run("library", func(b *testing.B) {

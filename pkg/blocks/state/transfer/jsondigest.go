@@ -1,6 +1,4 @@
-// Package jsondigest recognizes a JSON value after a database has reformatted it. An import does that for every row, so
-// the package reads a text once and builds no tree: see BenchmarkOf.
-package jsondigest
+package transfer
 
 import (
 	"bytes"
@@ -12,6 +10,9 @@ import (
 	"unicode/utf8"
 )
 
+// This file recognizes a JSON value after a database has reformatted it. An import does that for every row, so
+// the package reads a text once and builds no tree: see BenchmarkOf.
+
 // Some databases refuse JSON beyond these limits.
 const (
 	maxDepth        = 90
@@ -21,10 +22,10 @@ const (
 
 var seed = maphash.MakeSeed()
 
-// Of returns a hash that ignores spacing, escapes, the notation of numbers and the order of fields. The hash is valid
+// jsonDigest returns a hash that ignores spacing, escapes, the notation of numbers and the order of fields. The hash is valid
 // only within this process. ok is false if the text is no JSON, or if a database might refuse it or drop a part of it: a
 // repeated field, NUL, invalid Unicode, deep nesting or a huge number.
-func Of(text []byte) (digest uint64, ok bool) {
+func jsonDigest(text []byte) (digest uint64, ok bool) {
 	p := parser{rest: text}
 	digest = p.value(0)
 	p.skipSpace()
