@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/matching"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/standby"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -85,9 +84,9 @@ func (b *Block) hostedTypes() (types []actor.InternalType) {
 	if works || b.temporaryHost.active.Load() {
 		add(engine.WorkflowType(ns, appID), engine.RetentionType(ns, appID), engine.QueueType(ns, appID), b.sweeperType())
 	}
-	if works || role == standby.Finishing {
+	if works || role == roleFinishing {
 		types = append(types, actor.InternalType{Name: b.activityType(), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b}})
-		if role != standby.Regular {
+		if role != roleRegular {
 			add(b.unreadyType())
 		}
 	}

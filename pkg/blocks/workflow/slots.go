@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/standby"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -49,7 +48,7 @@ func (b *Block) activityLimits(name string) []slots.Limit {
 // stopping reports whether the workers only finish their activities, because the app or the sidecar is being stopped, or
 // because the app has turned unready.
 func (b *Block) stopping() bool {
-	return b.leaving.Load() || b.o.Gate.Closed() || b.standby.status.Load().Role == standby.Finishing
+	return b.leaving.Load() || b.o.Gate.Closed() || b.standby.status.Load().Role == roleFinishing
 }
 
 // hashed implements activity.Options.Hashed.

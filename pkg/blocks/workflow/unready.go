@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/standby"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -35,7 +34,7 @@ const standbyPoll = 250 * time.Millisecond
 type standbyState struct {
 	// reviewing orders the reviews. It is taken before Block.hosting.
 	reviewing goroutine.LongMutex
-	status    atomic.Pointer[standby.Status]
+	status    atomic.Pointer[standbyStatus]
 	// waiters counts the calls that wait for an instance.
 	waiters atomic.Int32
 }
@@ -73,7 +72,7 @@ func (b *Block) reviewWorkers(ctx context.Context) {
 		return
 	}
 	last := *b.standby.status.Load()
-	var next standby.Status
+	var next standbyStatus
 	if rule != app.Take {
 		next = last.Next(b.standbyFacts(ctx), time.Now()) // The start of an app does not follow the clock of a test.
 	}
@@ -88,18 +87,18 @@ func (b *Block) reviewWorkers(ctx context.Context) {
 	b.pool.Hold(ctx, !next.Role.Works())
 	b.hosting.Lock()
 	defer b.hosting.Unlock()
-	if b.hasWorker || b.builtin.standsIn || last.Role == standby.Finishing {
+	if b.hasWorker || b.builtin.standsIn || last.Role == roleFinishing {
 		b.host(ctx)
 	}
 }
 
-func (b *Block) standbyFacts(ctx context.Context) standby.Facts {
+func (b *Block) standbyFacts(ctx context.Context) standbyFacts {
 	if b.pool.Connections() == 0 { // An app without workflows needs no connection to placement.
-		return standby.Facts{}
+		return standbyFacts{}
 	}
 	goroutine.Wake(b.temporaryHost.wanted)
 	ready, err := b.readyElsewhere(ctx)
-	return standby.Facts{Connected: true, Busy: b.activities.Busy(), Awaited: b.standby.waiters.Load() > 0, Known: err == nil, ReadyElsewhere: ready}
+	return standbyFacts{Connected: true, Busy: b.activities.Busy(), Awaited: b.standby.waiters.Load() > 0, Known: err == nil, ReadyElsewhere: ready}
 }
 
 // readyElsewhere reports whether another replica has a worker and a ready app.
@@ -121,7 +120,7 @@ func (b *Block) readyElsewhere(ctx context.Context) (bool, error) {
 func (b *Block) unreadyWorkers(context.Context) []symptom.Symptom {
 	state := b.o.App.State()
 	status := *b.standby.status.Load()
-	if state.Rules().Workflows != app.LastResort || status.Role == standby.Regular || b.pool.Connections() == 0 {
+	if state.Rules().Workflows != app.LastResort || status.Role == roleRegular || b.pool.Connections() == 0 {
 		return nil
 	}
 	return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: b.explainStandby(state, status), Since: status.WaitingSince}}
@@ -150,7 +149,7 @@ func (b *Block) blameUnreadyApp(err error) error {
 	return apierror.New(workflowapi.CodeNoWorker, http.StatusServiceUnavailable, codes.Unavailable, "a worker of the app %s is connected, but %w; %s", b.o.AppID, away, remedy)
 }
 
-func (b *Block) explainStandby(state app.State, status standby.Status) string {
+func (b *Block) explainStandby(state app.State, status standbyStatus) string {
 	return b.describeStandby(state, status) + "; " + b.standbyRemedy(state)
 }
 
@@ -164,13 +163,13 @@ func (b *Block) standbyRemedy(state app.State) string {
 	return "if this lasts, check the app's log and --app-port"
 }
 
-func (b *Block) describeStandby(state app.State, status standby.Status) string {
+func (b *Block) describeStandby(state app.State, status standbyStatus) string {
 	effect := "so its workflow worker gets no work"
 	switch {
 	case status.Role.Works():
 		effect = "but its workflow worker gets work, because no ready replica has one"
 	case !status.WaitingSince.IsZero():
-		effect = fmt.Sprintf("so workflows wait for it for up to %s", standby.StartWait)
+		effect = fmt.Sprintf("so workflows wait for it for up to %s", standbyStartWait)
 	}
 	return b.o.App.Describe(state) + ", " + effect
 }

@@ -30,7 +30,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/standby"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/timeouts"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/unmatched"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
@@ -179,7 +178,7 @@ func New(o Options) *Block {
 	b.ignored = jsonbody.NewWarner(log)
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.temporaryHost.wanted = make(chan struct{}, 1)
-	b.standby.status.Store(new(standby.Status))
+	b.standby.status.Store(new(standbyStatus))
 	b.workerLeft.Store(new(o.Clock.Now()))
 	b.recallNames = rate.NewLimiter(rate.Every(recallNamesEvery), 1)
 	b.listRunning = rate.NewLimiter(rate.Every(listRunningEvery), 1)

@@ -1,28 +1,26 @@
-package standby_test
+package workflow
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/standby"
 )
 
 func TestRoles(t *testing.T) {
 	var (
-		noWorker = standby.Facts{}
-		noTables = standby.Facts{Connected: true}
-		alone    = standby.Facts{Connected: true, Known: true}
-		awaited  = standby.Facts{Connected: true, Known: true, Awaited: true}
-		replaced = standby.Facts{Connected: true, Known: true, Awaited: true, ReadyElsewhere: true}
-		busy     = standby.Facts{Connected: true, Known: true, Busy: true, ReadyElsewhere: true}
+		noWorker = standbyFacts{}
+		noTables = standbyFacts{Connected: true}
+		alone    = standbyFacts{Connected: true, Known: true}
+		awaited  = standbyFacts{Connected: true, Known: true, Awaited: true}
+		replaced = standbyFacts{Connected: true, Known: true, Awaited: true, ReadyElsewhere: true}
+		busy     = standbyFacts{Connected: true, Known: true, Busy: true, ReadyElsewhere: true}
 	)
-	const held, lastResort = standby.Held, standby.LastResort
+	const held, lastResort = roleHeld, roleLastResort
 	type step struct {
 		second int64
-		facts  standby.Facts
-		want   standby.Role
+		facts  standbyFacts
+		want   workerRole
 	}
 	for name, steps := range map[string][]step{
 		"work waits for the start":         {{0, noWorker, held}, {100, alone, held}, {129, alone, held}, {130, alone, lastResort}, {131, replaced, held}},
@@ -31,10 +29,10 @@ func TestRoles(t *testing.T) {
 		"placement restarts":               {{0, replaced, held}, {1, alone, held}, {2, noTables, held}, {100, noTables, held}, {101, alone, held}},
 		"the app crashes in a loop":        {{0, noWorker, held}, {1, alone, held}, {20, noWorker, held}, {40, alone, held}},
 		"the only replica turns unhealthy": {{0, alone, lastResort}, {1, noTables, lastResort}},
-		"running activities finish":        {{0, busy, standby.Finishing}, {100, busy, standby.Finishing}, {101, replaced, held}, {102, busy, held}},
+		"running activities finish":        {{0, busy, roleFinishing}, {100, busy, roleFinishing}, {101, replaced, held}, {102, busy, held}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var status standby.Status
+			var status standbyStatus
 			for _, s := range steps {
 				status = status.Next(s.facts, time.Unix(s.second, 0))
 				require.Equal(t, s.want, status.Role, "second %d", s.second)
