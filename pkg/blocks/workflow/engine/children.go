@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine/propagation"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
@@ -25,7 +24,7 @@ func (o *outbox) startOfChild(step *event, history []*event) childStart {
 	// The message's goroutine must not read o.data.
 	parent := o.data.start
 	received := o.data.rec.Propagated
-	if !propagation.Wanted(step) {
+	if !wantsPropagation(step) {
 		history, received = nil, nil // The message would keep them in memory after an eviction.
 	}
 	return func() (*protos.CreateWorkflowInstanceRequest, error) {

@@ -10,7 +10,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine/propagation"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
@@ -371,10 +370,10 @@ func (o *outbox) sendEvent(step *event) {
 // historyToPropagate returns the signed history that a step passes on, or nil if it passes none. history ends with the
 // step, and received is what was propagated to this instance. Any goroutine may call it.
 func (o *outbox) historyToPropagate(step *event, history []*event, received *protos.PropagatedHistory) (*protos.PropagatedHistory, error) {
-	if !propagation.Wanted(step) {
+	if !wantsPropagation(step) {
 		return nil, nil
 	}
-	propagated, err := propagation.For(o.engine.opts.AppID, o.id, history, received)
+	propagated, err := PropagatedHistory(o.engine.opts.AppID, o.id, history, received)
 	if err != nil {
 		return nil, err
 	}

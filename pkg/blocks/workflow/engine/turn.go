@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine/propagation"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/matching"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
@@ -328,7 +327,7 @@ func (r *turnRunner) carryPropagated(req *protos.WorkflowRequest) (*protos.Propa
 		return nil, nil
 	}
 	history := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
-	carried, err := propagation.Carry(r.engine.opts.AppID, r.id, history, req.GetPropagatedHistory())
+	carried, err := carryPropagated(r.engine.opts.AppID, r.id, history, req.GetPropagatedHistory())
 	if err != nil {
 		return nil, err
 	}
@@ -384,7 +383,7 @@ func (r *turnRunner) checkActivities(t *turn, events []*event) *protos.Execution
 			continue
 		}
 		size := proto.Size(e)
-		if propagation.Wanted(e) {
+		if wantsPropagation(e) {
 			for ; measured <= i; measured++ {
 				historySize += proto.Size(events[measured])
 			}

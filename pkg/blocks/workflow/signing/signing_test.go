@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine/propagation"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -281,7 +281,7 @@ func TestALineageIsSignedByEachApp(t *testing.T) {
 	var lineage *protos.PropagatedHistory
 	for _, s := range []*sidecar{shop, bank} {
 		var err error
-		lineage, err = propagation.For(s.id.AppID, "order", []*protos.HistoryEvent{scheduled("bank")}, lineage)
+		lineage, err = engine.PropagatedHistory(s.id.AppID, "order", []*protos.HistoryEvent{scheduled("bank")}, lineage)
 		require.NoError(t, err)
 		require.NoError(t, s.SignPropagated(lineage), "the event is older than the certificate")
 	}

@@ -1,7 +1,4 @@
-// Package propagation selects the history that a workflow passes to an activity, to a child, or to its
-// next generation. The result depends only on the stored history, so a task that is sent again gets
-// the same events.
-package propagation
+package engine
 
 import (
 	"fmt"
@@ -10,8 +7,12 @@ import (
 	"github.com/dapr/durabletask-go/backend/runtimestate"
 )
 
-// Wanted reports whether an event schedules an activity or a child that gets a history.
-func Wanted(scheduled *protos.HistoryEvent) bool {
+// This file selects the history that a workflow passes to an activity, to a child, or to its
+// next generation. The result depends only on the stored history, so a task that is sent again gets
+// the same events.
+
+// wantsPropagation reports whether an event schedules an activity or a child that gets a history.
+func wantsPropagation(scheduled *protos.HistoryEvent) bool {
 	return scopeOf(scheduled) != protos.HistoryPropagationScope_HISTORY_PROPAGATION_SCOPE_NONE
 }
 
@@ -22,19 +23,19 @@ func scopeOf(scheduled *protos.HistoryEvent) protos.HistoryPropagationScope {
 	return scheduled.GetChildWorkflowInstanceCreated().GetHistoryPropagationScope()
 }
 
-// For returns the history for the activity or child that the last event of history schedules, or nil if
+// PropagatedHistory returns the history for the activity or child that the last event of history schedules, or nil if
 // it gets none. received is what the instance itself got, or nil. The last chunk of the result is the
 // instance's own; the others are shared with received.
-func For(appID, instanceID string, history []*protos.HistoryEvent, received *protos.PropagatedHistory) (*protos.PropagatedHistory, error) {
+func PropagatedHistory(appID, instanceID string, history []*protos.HistoryEvent, received *protos.PropagatedHistory) (*protos.PropagatedHistory, error) {
 	if len(history) == 0 {
 		return nil, nil //nolint:nilnil // nil means no history
 	}
 	return assemble(appID, instanceID, history, scopeOf(history[len(history)-1]), received)
 }
 
-// Carry returns the history for the generation that follows history, with the scope of received. It
+// carryPropagated returns the history for the generation that follows history, with the scope of received. It
 // returns nil if the instance got none.
-func Carry(appID, instanceID string, history []*protos.HistoryEvent, received *protos.PropagatedHistory) (*protos.PropagatedHistory, error) {
+func carryPropagated(appID, instanceID string, history []*protos.HistoryEvent, received *protos.PropagatedHistory) (*protos.PropagatedHistory, error) {
 	return assemble(appID, instanceID, history, received.GetScope(), received)
 }
 
