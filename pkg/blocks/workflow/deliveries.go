@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
@@ -152,7 +152,7 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 		return cause
 	case code == codes.NotFound:
 		return fmt.Errorf("%w: %s", eventtarget.ErrNoInstance, status.Convert(cause).Message())
-	case permanent.FromInstance(cause), permanent.FromStore(cause):
+	case failures.PermanentFromInstance(cause), failures.PermanentFromStore(cause):
 		return fmt.Errorf("%w: %s", eventtarget.ErrRefused, status.Convert(cause).Message())
 	case code == codes.ResourceExhausted, code == codes.FailedPrecondition:
 		// Only this instance has the problem, so it must not hold up the events of others for ever.

@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -44,7 +44,7 @@ func (d *dispatcher) runUntilDelivered(ctx context.Context, s *start, offered *s
 		// The queue sends a task that needs no reservation at once, so only a pause keeps it from spinning.
 		declinedAgain := offered != nil && offered.id == anySlot && errors.Is(err, errNoSlot)
 		offered = nil
-		if permanent.FromReplica(err) {
+		if failures.PermanentFromReplica(err) {
 			var failure *protos.HistoryEvent
 			if failure, err = d.local.attested(s.task, nil, err); err == nil {
 				held = d.local.keep(k, failure)

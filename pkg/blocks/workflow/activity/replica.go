@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
@@ -91,7 +91,7 @@ func (r *remoteReplica) reserve(ctx context.Context, t ticket) (string, error) {
 	call := r.slotCall(findMethod, t)
 	setKey(call, "")
 	response, err := r.peers.CallAt(ctx, r.at, call)
-	if permanent.FromReplica(err) { // The tasks go without a reservation, and fail with the same refusal.
+	if failures.PermanentFromReplica(err) { // The tasks go without a reservation, and fail with the same refusal.
 		return "", nil
 	}
 	if err != nil {

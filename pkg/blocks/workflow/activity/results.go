@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 )
 
@@ -65,7 +64,7 @@ func (e *executor) deliver(ctx context.Context, k key, name string, finished *ru
 		if err == nil {
 			break
 		}
-		if permanent.FromInstance(err) || time.Since(began) > keepResult {
+		if failures.PermanentFromInstance(err) || time.Since(began) > keepResult {
 			e.o.Log.Warn("the result of an activity is dropped, because its workflow does not take it; the activity runs again if the workflow still needs it",
 				"app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
 			break

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 )
@@ -114,7 +114,7 @@ func (e *executor) execute(ctx context.Context, k key, t *Task, entry entrance) 
 		WorkflowInstance: &protos.WorkflowInstance{InstanceId: k.instanceID}, TaskId: k.taskID, TaskExecutionId: scheduled.GetTaskExecutionId(),
 		ParentTraceContext: scheduled.GetParentTraceContext(), PropagatedHistory: t.PropagatedHistory,
 	})
-	if err == nil || permanent.FromWorker(err) {
+	if err == nil || failures.PermanentFromWorker(err) {
 		own.result, err = e.attested(t, res, err)
 	}
 	if err == nil {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
@@ -72,7 +72,7 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 		return err
 	}
 	err = e.startAt(ctx, step.GetChildWorkflowInstanceCreated().GetInstanceId(), req)
-	if !permanent.FromInstance(err) {
+	if !failures.PermanentFromInstance(err) {
 		return err
 	}
 	return e.failChild(ctx, id, parent, step, &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -83,7 +83,7 @@ func (c *committer) write(tx *transaction) error {
 		return err
 	}
 	err := c.engine.opts.Records.Commit(ctx, c.data.rec, tx.Change)
-	mayBeWritten := err != nil && !permanent.FromStore(err)
+	mayBeWritten := err != nil && !failures.PermanentFromStore(err)
 	if mayBeWritten && tx.Reset {
 		for _, r := range tx.acknowledged {
 			r.usedBy = tx.started

@@ -7,7 +7,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 )
 
@@ -47,7 +47,7 @@ func (r *turnRunner) terminate() error {
 	c := change{taken: len(waiting)}
 	c.History = slices.Concat([]*event{turnStartedEvent(now)}, events[:last+1], []*event{end})
 	err := r.committer.commit(c)
-	if !permanent.FromStore(err) || len(d.unsaved) > 0 {
+	if !failures.PermanentFromStore(err) || len(d.unsaved) > 0 {
 		return err
 	}
 	// The store refuses a payload that is in the inbox already. The termination must succeed anyway, so it is
@@ -80,7 +80,7 @@ func (r *turnRunner) fail(failure *protos.TaskFailureDetails) error {
 		events = append(events, turnStartedEvent(now), d.start)
 	}
 	events = append(events, completedEvent(d.index.steps.NextID(), failed, nil, failure, now))
-	if err := r.committer.commit(change{Change: record.Change{History: events}}); !permanent.FromStore(err) {
+	if err := r.committer.commit(change{Change: record.Change{History: events}}); !failures.PermanentFromStore(err) {
 		return err
 	}
 	return r.committer.commit(change{Change: record.Change{History: events}, overflows: true})

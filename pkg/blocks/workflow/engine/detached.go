@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/resource/workflowkey"
 )
 
@@ -65,7 +65,7 @@ func (e *Engine) startDetached(ctx context.Context, by string, a *protos.Workflo
 	workflowkey.Set(start, cmp.Or(d.GetTags()[workflowkey.Tag], workflowkey.Of(starter)))
 	err := e.startAt(ctx, d.GetInstanceId(), &protos.CreateWorkflowInstanceRequest{StartEvent: start})
 	switch {
-	case permanent.FromInstance(err):
+	case failures.PermanentFromInstance(err):
 		e.opts.Log.Warn("a detached workflow is not started", "instance", by, "detached", d.GetInstanceId(), "error", err)
 	case err != nil:
 		return fmt.Errorf("start the detached workflow %s: %w", d.GetInstanceId(), err)

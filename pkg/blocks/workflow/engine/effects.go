@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 )
 
 // The outbox recovers its work from the history. But a history cannot show whether a detached workflow has started, and
@@ -96,7 +96,7 @@ func (e *Engine) causeEffects(by string, t *turn, effects []*event) error {
 func (e *Engine) sendLastEvent(ctx context.Context, by string, step, started *event) error {
 	err := e.raiseSent(ctx, step, newDeliveryKey("sent "+e.effectKey(by, started, step.GetEventId())))
 	switch {
-	case permanent.FromInstance(err):
+	case failures.PermanentFromInstance(err):
 		e.opts.Log.Warn("another instance has refused an event of a workflow", "instance", by, "error", err)
 	case err != nil:
 		return fmt.Errorf("send the event %q to %s: %w", step.GetEventSent().GetName(), step.GetEventSent().GetInstanceId(), err)

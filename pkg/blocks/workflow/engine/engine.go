@@ -83,7 +83,7 @@ type Actors interface {
 	// follows an actor that moves, and may change the header of the request. The response has its bytes in Data.
 	//
 	// The error wraps placementclient.ErrNoHost if no sidecar hosts the type. The engine does not repeat a call after an
-	// error that permanent.FromInstance accepts. After any other error, the call may have run.
+	// error that failures.PermanentFromInstance accepts. After any other error, the call may have run.
 	Call(ctx context.Context, c host.Call) (*app.Response, error)
 	// Owns reports whether this sidecar hosts an actor at the moment. After true, a move of the actor must lead to
 	// Engine.Release. The engine holds its lock during the call, so Owns must not block or call the engine.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -148,7 +148,7 @@ func (in *instance) process() {
 	}
 	err := in.advance()
 	// The store may have refused a commit because of one unsaved event. See flushEach.
-	for permanent.FromStore(err) && len(in.data.unsaved) > 0 {
+	for failures.PermanentFromStore(err) && len(in.data.unsaved) > 0 {
 		in.turns.abort()
 		err = in.committer.flushEach()
 		if err == nil {
@@ -247,7 +247,7 @@ func (in *instance) runRequest(r *request) error {
 func (in *instance) rollBack(err error) {
 	in.turns.abort()
 	in.requests = slices.Concat(in.data.unsaved, in.requests)
-	if !in.data.loaded() && permanent.FromStore(err) {
+	if !in.data.loaded() && failures.PermanentFromStore(err) {
 		// The store does not accept a key with this id, so no retry can load the record.
 		for _, r := range in.requests {
 			r.result <- refusalIfPermanent(err)

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
@@ -38,7 +38,7 @@ func (in *instance) admitLate(r *request, e *event) error {
 	d := in.data
 	if saved := raised.ForRetry(d.rec.Inbox, e); d.savesLate() && len(saved) > 0 {
 		err := in.committer.commit(change{Change: record.Change{Inbox: saved}})
-		if permanent.FromStore(err) {
+		if failures.PermanentFromStore(err) {
 			err = in.committer.commit(change{Change: record.Change{Inbox: raised.Overflow(e)}})
 		}
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
@@ -80,7 +79,7 @@ func (o *outbox) dropLeft(left retry.Verdict, execution string, generation uint6
 func (in *instance) endPauses(due failures.Attempts) error {
 	d, now := in.data, in.engine.opts.Clock.Now()
 	left, err := in.findLeftNow(slices.Collect(maps.Keys(due)))
-	if err != nil && !permanent.FromWorker(err) {
+	if err != nil && !failures.PermanentFromWorker(err) {
 		in.engine.opts.Log.Debug("an attempt waits until a worker can replay its workflow", "instance", in.id, "error", err)
 		for id, a := range due {
 			a.Due = now.Add(verdictDelay).Truncate(time.Millisecond)

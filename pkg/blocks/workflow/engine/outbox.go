@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
 	"github.com/hyperdapr/dapr/pkg/resource/workflowkey"
 )
@@ -183,7 +182,7 @@ func (o *outbox) callWithRetries(ctx context.Context, key workKey, call func(ctx
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if permanent.FromInstance(err) {
+		if failures.PermanentFromInstance(err) {
 			o.engine.opts.Log.Warn("another instance has refused a message of a workflow", "instance", o.id, "error", err)
 			return
 		}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 )
@@ -62,7 +62,7 @@ func (e *Engine) deliverPurgeNotice(ctx context.Context, data *anypb.Any) error 
 	if err == nil || status.Code(err) == codes.NotFound {
 		err = e.Deliver(ctx, parent.GetAppID(), to.GetInstanceId(), to.GetExecutionId().GetValue(), result)
 	}
-	if permanent.FromInstance(err) {
+	if failures.PermanentFromInstance(err) {
 		e.opts.Log.Warn("a parent cannot be told that its child workflow was purged", "instance", id, "parent", to.GetInstanceId(), "error", err)
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/history/replay"
@@ -57,7 +57,7 @@ func (e *Engine) checkOvertaking(ctx context.Context, o raised.Offer, t raised.T
 	if !suffices && err == nil {
 		return false, errNeedsBacklog
 	}
-	if permanent.FromWorker(err) {
+	if failures.PermanentFromWorker(err) {
 		// No history could hold this backlog, and a stall would keep it from ever shrinking.
 		return false, nil
 	}

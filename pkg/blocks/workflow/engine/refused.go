@@ -5,7 +5,7 @@ import (
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 )
 
 // When the store refuses a commit permanently, its error does not say which event is the cause. The engine cannot check
@@ -18,7 +18,7 @@ func (c *committer) flushEach() error {
 	all := c.data.unsaved
 	for i, r := range all {
 		err := c.flushOne(r)
-		if isResult(r.event) && permanent.FromStore(err) {
+		if isResult(r.event) && failures.PermanentFromStore(err) {
 			err = c.flushFailure(r, err)
 		}
 		err = refusalIfPermanent(err)
@@ -85,7 +85,7 @@ func (c *committer) flushFailure(r *request, why error) error {
 
 // refusalIfPermanent returns a refusal for a permanent error of the store, so that no caller repeats its request.
 func refusalIfPermanent(err error) error {
-	if permanent.FromStore(err) {
+	if failures.PermanentFromStore(err) {
 		return refuse(codes.InvalidArgument, "%v", err)
 	}
 	return err

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/explain"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry/rerun"
@@ -107,7 +107,7 @@ func (e *Engine) serveRerunFromFailure(ctx context.Context, id, sourceID string,
 	switch {
 	case err == nil || status.Code(err) == codes.AlreadyExists:
 		return cmp.Or(e.markRerun(ctx, summary, id, rerunCreated), err)
-	case isRefusal(err) || permanent.FromStore(err):
+	case isRefusal(err) || failures.PermanentFromStore(err):
 		return cmp.Or(e.markRerun(ctx, summary, id, rerunRefused), err)
 	}
 	return err

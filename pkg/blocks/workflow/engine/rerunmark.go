@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/explain"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 )
@@ -48,7 +48,7 @@ func (e *Engine) RerunOf(ctx context.Context, source record.Summary) (record.Rer
 		return source.Rerun, nil
 	}
 	found, err := e.opts.Records.Get(ctx, derivedRerunID(source))
-	if errors.Is(err, record.ErrNotFound) || permanent.FromStore(err) {
+	if errors.Is(err, record.ErrNotFound) || failures.PermanentFromStore(err) {
 		return record.Rerun{}, nil
 	}
 	return record.Rerun{ID: found.ID}, err

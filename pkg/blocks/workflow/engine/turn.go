@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/matching"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
@@ -199,7 +199,7 @@ func (r *turnRunner) handleResponse() error {
 		return nil
 	case isMismatch:
 		d.stall = mismatchStall(mismatch.Mismatch)
-	case permanent.FromWorker(t.err):
+	case failures.PermanentFromWorker(t.err):
 		d.stall = tooLargeStall(t.err)
 	case t.err == workers.ErrNoWorker: //nolint:errorlint // A turn that is held back after crashes wraps the error, and needs the backoff.
 		return r.awaitWorker()
@@ -347,7 +347,7 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 	next.sent = r.data.attemptsAfter(t)
 	generation := r.data.rec.Generation
 	err := r.committer.commit(next)
-	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
+	if failures.PermanentFromStore(err) && len(r.data.unsaved) == 0 {
 		// All events from outside are stored already, so the worker's response is what the store refuses.
 		if errors.Is(err, record.ErrInvalid) {
 			return r.fail(badAction(err))

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/history/replay"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
@@ -124,7 +124,7 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 			if err == nil {
 				return response, nil
 			}
-			if permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition {
+			if failures.PermanentFromInstance(err) || status.Code(err) == codes.FailedPrecondition {
 				return nil, err
 			}
 		}
@@ -294,7 +294,7 @@ func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, w
 func (e *Engine) describeInOtherApp(ctx context.Context, to address, when When) (*protos.WorkflowState, error) {
 	for first := true; ; first = false {
 		state, err := e.waitAtOwner(ctx, to, methodDescribe, string(when))
-		refused := permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition || status.Code(err) == codes.ResourceExhausted
+		refused := failures.PermanentFromInstance(err) || status.Code(err) == codes.FailedPrecondition || status.Code(err) == codes.ResourceExhausted
 		// A wait outlasts moves and restarts, but only once it has found the app.
 		appNotFound := first && errors.Is(err, ErrNoWorker)
 		if err == nil || when == AtOnce || refused || appNotFound {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -213,7 +213,7 @@ func isPermanent(t task, err error) bool {
 	// change, so most tasks keep retrying. A reconcileFully task gives up, because Restore waits for all tasks of that
 	// kind, and one unverifiable instance would block Restore indefinitely. Package unverified queues it again.
 	unverified := t.kind == reconcileFully && status.Code(err) == codes.FailedPrecondition
-	return t.id != "" && (unverified || permanent.FromInstance(err) || permanent.FromStore(err))
+	return t.id != "" && (unverified || failures.PermanentFromInstance(err) || failures.PermanentFromStore(err))
 }
 
 // cancel drops the queued tasks for which matches is true. A task that is already running is not interrupted.

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures/permanent"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
@@ -91,7 +91,7 @@ func (c Client) Create(ctx context.Context, r Reminder) error {
 	switch {
 	case r.Optional && status.Code(err) == codes.ResourceExhausted:
 		return ErrNoRoom
-	case permanent.FromScheduler(err):
+	case failures.PermanentFromScheduler(err):
 		return fmt.Errorf("%w: %w", record.ErrInvalid, c.describe("create the reminder "+r.Name, r.ActorID, err))
 	}
 	return c.describe("create the reminder "+r.Name, r.ActorID, err)
@@ -110,7 +110,7 @@ func (c Client) Names(ctx context.Context, actorID string) (names []string, _ er
 // Delete deletes a reminder. A name that the scheduler does not accept is no error, because no reminder has it.
 func (c Client) Delete(ctx context.Context, actorID, name string) error {
 	err := c.Scheduler.Delete(ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: c.Scheduler.ReminderMetadata(c.ActorType, actorID)})
-	if permanent.FromScheduler(err) {
+	if failures.PermanentFromScheduler(err) {
 		return nil
 	}
 	return c.describe("delete the reminder "+name, actorID, err)
