@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -82,7 +82,7 @@ func (d *mutableState) hasWaitingResult(step int32) bool {
 
 // hasLostPauses reports whether the record has lost its paused attempts, as by the write of an older sidecar.
 func (d *mutableState) hasLostPauses() bool {
-	return reminders.EndsPause(d.alarm()) && d.attempts.FirstDue().IsZero()
+	return recovery.EndsPause(d.alarm()) && d.attempts.FirstDue().IsZero()
 }
 
 // planAttempts gives a transaction the unsaved attempts and those that it sends. An activity loses its entry when its result

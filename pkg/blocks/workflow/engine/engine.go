@@ -28,7 +28,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retention"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
@@ -99,7 +98,7 @@ type Placement interface {
 }
 
 // Scheduler keeps reminders, whose firings must reach Engine.Turn. *schedulerclient.Client implements it.
-type Scheduler = reminders.Scheduler
+type Scheduler = recovery.Scheduler
 
 // Options configure an Engine. The fields up to Scheduler are required.
 type Options struct {
@@ -169,7 +168,7 @@ type Engine struct {
 	opts                    Options
 	workflowType, queueType string
 	// reminders has those of WorkflowType, and retentionReminders those of RetentionType.
-	reminders, retentionReminders reminders.Client
+	reminders, retentionReminders recovery.ReminderClient
 	recovery                      *recovery.Controller
 	retention                     *retention.Purger
 	queues                        *runqueue.Queues
@@ -224,8 +223,8 @@ func New(o Options) *Engine {
 	if o.MaxRunning == nil {
 		o.MaxRunning = func(string) runqueue.Limits { return runqueue.Limits{} }
 	}
-	remindersOf := func(kind string) reminders.Client {
-		return reminders.Client{Scheduler: o.Scheduler, ActorType: reservedactor.Type(o.Namespace, o.AppID, kind), Collapse: o.ClockJumps}
+	remindersOf := func(kind string) recovery.ReminderClient {
+		return recovery.ReminderClient{Scheduler: o.Scheduler, ActorType: reservedactor.Type(o.Namespace, o.AppID, kind), Collapse: o.ClockJumps}
 	}
 	e := &Engine{
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), instances: make(map[string]*instance), waits: waitSet{single: make(map[string]wait)},

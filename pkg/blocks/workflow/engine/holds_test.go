@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
@@ -378,7 +378,7 @@ func (env *environment) retryAsFormerRelease(reopening string, attempts func() f
 	stored := attempts()
 	change := record.Change{Past: slices.Clone(rec.History), Attempts: stored.Encode(), Working: true}
 	if due := stored.FirstDue(); !due.IsZero() {
-		change.Alarm = reminders.NewAlarm(due, true)
+		change.Alarm = recovery.NewAlarm(due, true)
 	}
 	at := slices.IndexFunc(rec.History, workflowhistory.IsReopening)
 	change.Past[at] = &protos.HistoryEvent{EventId: -1, Timestamp: rec.History[at].GetTimestamp(), EventType: rec.History[at].GetEventType()}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
 )
 
 // purgedName is the reminder of RetentionType that tells a parent of a forced purge of its child, whose record is gone
@@ -42,7 +42,7 @@ func (e *Engine) schedulePurgeNotice(ctx context.Context, rec *record.Instance, 
 	}
 	// The reminder belongs to another actor id, because the purge deletes those of the instance's own.
 	actorID := "purged-" + fingerprint(id+" "+executionOf(start))
-	return e.retentionReminders.Create(ctx, reminders.Reminder{ActorID: actorID, Name: purgedName, Due: now, Data: data})
+	return e.retentionReminders.Create(ctx, recovery.Reminder{ActorID: actorID, Name: purgedName, Due: now, Data: data})
 }
 
 // deliverPurgeNotice handles a firing of the reminder purgedName. It completes the purge, and then tells the parent.

@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 )
@@ -76,10 +75,10 @@ func (c *committer) createAlarm(tx *transaction) error {
 	current := c.data.alarm()
 	if due, endsPause, ok := tx.owed.To.Alarm(c.firstTimer(tx), tx.attempts); ok {
 		tx.Alarm = current
-		fits := !current.IsZero() && current.Due.Equal(due) && reminders.EndsPause(current) == endsPause
+		fits := !current.IsZero() && current.Due.Equal(due) && recovery.EndsPause(current) == endsPause
 		mayHaveFired := len(tx.owed.Attempts) > 0 || slices.ContainsFunc(tx.acknowledged, firesTimer)
 		if !fits || mayHaveFired {
-			tx.Alarm = reminders.NewAlarm(due, endsPause)
+			tx.Alarm = recovery.NewAlarm(due, endsPause)
 		}
 	}
 	c.lastAlarms = [2]record.Alarm{current, tx.Alarm}
@@ -95,7 +94,7 @@ func (c *committer) deleteUnusedAlarms() {
 	for _, a := range c.lastAlarms {
 		// The scheduler itself deletes an alarm whose firing is acknowledged.
 		if !a.IsZero() && a.ID != c.data.alarm().ID && a.ID != c.data.firedAlarm.ID {
-			c.guard.DeleteReminder(reminders.AlarmName(a))
+			c.guard.DeleteReminder(recovery.AlarmName(a))
 		}
 	}
 	c.lastAlarms = [2]record.Alarm{}
@@ -106,7 +105,7 @@ func (s *scope) scheduleAlarm(a record.Alarm) error {
 	if a.IsZero() {
 		return nil
 	}
-	return s.engine.reminders.Create(s.ctx, reminders.Reminder{ActorID: s.id, Name: reminders.AlarmName(a), Due: a.Due})
+	return s.engine.reminders.Create(s.ctx, recovery.Reminder{ActorID: s.id, Name: recovery.AlarmName(a), Due: a.Due})
 }
 
 // admitTimerReminder handles the firing of an alarm, or of an older sidecar's reminder for a timer or a start time.
@@ -115,7 +114,7 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 	if !d.rec.Exists() || d.index.Ended != nil {
 		return nil
 	}
-	if name == reminders.AlarmName(d.alarm()) {
+	if name == recovery.AlarmName(d.alarm()) {
 		d.noteAlarmFired()
 	} else if strings.HasPrefix(name, reservedactor.AttemptPrefix) {
 		// An older sidecar may have replaced the alarm, and has then dropped the pauses.

@@ -12,13 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 )
 
 // sidecar is the engine and the scheduler of a controller. Its replicas do not all scan, so each protected instance
 // gets a reminder of its own.
 type sidecar struct {
-	reminders.Scheduler
+	Scheduler
 
 	mu         sync.Mutex
 	names      []string
@@ -72,7 +71,7 @@ func (s *sidecar) reconciledInstances() []string {
 func startController(t *testing.T) (*Controller, *sidecar) {
 	t.Helper()
 	s := new(sidecar)
-	client := reminders.Client{Scheduler: s}
+	client := ReminderClient{Scheduler: s}
 	c := New(t.Context(), Options{Engine: s, Instances: client, Shared: client, Log: slog.New(slog.DiscardHandler)})
 	t.Cleanup(c.Close)
 	return c, s

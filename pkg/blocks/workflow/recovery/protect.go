@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 )
 
@@ -73,8 +72,8 @@ func (c *Controller) Protects(id string) bool {
 func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool) (name string, _ error) {
 	allScan := c.o.Engine.AllScan(ctx)
 	if hasOwn || !allScan || !c.o.Records.Indexed() {
-		own := reminders.Reminder{ActorID: id, Name: randomName(ownPrefix), Every: Interval, Optional: allScan && c.o.Records.Scannable()}
-		if err := c.o.Instances.Create(ctx, own); !errors.Is(err, reminders.ErrNoRoom) {
+		own := Reminder{ActorID: id, Name: randomName(ownPrefix), Every: Interval, Optional: allScan && c.o.Records.Scannable()}
+		if err := c.o.Instances.Create(ctx, own); !errors.Is(err, ErrNoRoom) {
 			return own.Name, err
 		}
 	}
@@ -95,7 +94,7 @@ func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (ow
 	})
 	if slowsDown {
 		// An error in slowing the recovery reminder down is harmless: the reminder keeps firing at its short period.
-		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval})
+		_ = c.o.Instances.Create(ctx, Reminder{ActorID: id, Name: name, Every: slowInterval})
 		// If the instance has finished meanwhile, that call may have brought its deleted reminder back.
 		return c.HandleOwnReminder(ctx, id, name)
 	}

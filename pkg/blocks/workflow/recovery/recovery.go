@@ -20,7 +20,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -61,7 +60,7 @@ type Options struct {
 	Engine  Engine
 	Records *record.Store
 	// Instances manages the reminders of single instances. Shared manages the reminders that cover many instances.
-	Instances, Shared reminders.Client
+	Instances, Shared ReminderClient
 	// ExpiryIsScheduled reports whether a reminder is going to purge an ended instance.
 	ExpiryIsScheduled func(context.Context, record.Summary) (bool, error)
 	// RunQueues returns the queues in which workflows wait to start because of a maxRunning limit or an ordering key.
@@ -152,7 +151,7 @@ func (c *Controller) run(ctx context.Context, t task) error {
 		// The sidecar that owns the instance may run an older release. If asked directly, such a sidecar would not
 		// resend the pending messages of an ended instance, such as a child's result for its parent. It does so only
 		// when a recovery reminder fires, so create one that is due immediately.
-		return c.o.Instances.Create(ctx, reminders.Reminder{ActorID: t.id, Name: randomName(reservedactor.RecoveryPrefix), Due: c.o.Clock.Now()})
+		return c.o.Instances.Create(ctx, Reminder{ActorID: t.id, Name: randomName(reservedactor.RecoveryPrefix), Due: c.o.Clock.Now()})
 	}
 	return c.o.Engine.ReconcileInstance(ctx, t.id, t.kind == reconcileFully)
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 )
 
@@ -82,7 +81,7 @@ func (c *Controller) HandleSharedReminder(ctx context.Context, actorID, name str
 	if !periodic {
 		return nil
 	}
-	if err := c.o.Shared.Create(ctx, reminders.Reminder{ActorID: actorID, Name: secondScanPrefix + suffix, Due: c.o.Clock.Now().Add(secondScanAfter)}); err != nil {
+	if err := c.o.Shared.Create(ctx, Reminder{ActorID: actorID, Name: secondScanPrefix + suffix, Due: c.o.Clock.Now().Add(secondScanAfter)}); err != nil {
 		return err
 	}
 	c.deleteShared(fired)
@@ -185,7 +184,7 @@ func (c *Controller) renewReminder() error {
 		}
 	}
 	next := reminderID{strconv.Itoa(n), randomName(sidecarPrefix)}
-	if err := c.o.Shared.Create(c.ctx, reminders.Reminder{ActorID: next.actor, Name: next.name, Every: Interval}); err != nil {
+	if err := c.o.Shared.Create(c.ctx, Reminder{ActorID: next.actor, Name: next.name, Every: Interval}); err != nil {
 		return err
 	}
 	c.mu.Lock()

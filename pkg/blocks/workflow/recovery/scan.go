@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -166,7 +165,7 @@ func (c *Controller) lacksReminder(ctx context.Context, s record.Summary) (missi
 	} else {
 		var names []string
 		names, err = c.o.Instances.Names(ctx, s.ID)
-		exists = slices.Contains(names, reminders.AlarmName(s.Alarm))
+		exists = slices.Contains(names, AlarmName(s.Alarm))
 	}
 	if exists || err != nil {
 		return false, err

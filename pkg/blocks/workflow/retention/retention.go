@@ -24,7 +24,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery/reminders"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -60,7 +60,7 @@ const (
 type Options struct {
 	Records *record.Store
 	// Instances has the reminders of single instances, and Shared those of the whole app.
-	Instances, Shared reminders.Client
+	Instances, Shared recovery.ReminderClient
 	// MayShare is false if the engine does not receive the firings of Shared.
 	MayShare bool
 	// Policy returns how long an instance is kept after it has ended with a status, or false for ever.
@@ -118,8 +118,8 @@ func (p *Purger) Schedule(ctx context.Context, id, execution string, expires tim
 		return p.ensureShared(ctx, afterCommit, expires, due)
 	}
 	data, _ := anypb.New(wrapperspb.String(execution)) // The ID came from a valid message, so it can be encoded.
-	own := reminders.Reminder{ActorID: id, Name: ownName, Due: expires, Data: data, Optional: p.o.MayShare && p.o.Records.Scannable()}
-	if err := p.o.Instances.Create(ctx, own); !errors.Is(err, reminders.ErrNoRoom) {
+	own := recovery.Reminder{ActorID: id, Name: ownName, Due: expires, Data: data, Optional: p.o.MayShare && p.o.Records.Scannable()}
+	if err := p.o.Instances.Create(ctx, own); !errors.Is(err, recovery.ErrNoRoom) {
 		return time.Time{}, err
 	}
 	latest := latestScan(expires, now)
@@ -208,7 +208,7 @@ func (p *Purger) remember(due time.Time) {
 func (p *Purger) Forget() { p.remember(time.Time{}) }
 
 func (p *Purger) createShared(ctx context.Context, due time.Time) error {
-	return p.o.Shared.Create(ctx, reminders.Reminder{ActorID: sharedActor, Name: sharedPrefix + strconv.FormatInt(due.UnixNano(), 10), Due: due})
+	return p.o.Shared.Create(ctx, recovery.Reminder{ActorID: sharedActor, Name: sharedPrefix + strconv.FormatInt(due.UnixNano(), 10), Due: due})
 }
 
 // ParseShared returns the due time of a shared reminder, or false for another name.

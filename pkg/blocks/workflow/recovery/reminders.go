@@ -1,8 +1,4 @@
-// Package reminders creates, lists and deletes the scheduler's reminders for the workflows of one app.
-//
-// A sidecar may have lost an instance by the time its call reaches the scheduler. So no name of a reminder is used for
-// two purposes, and a late call cannot replace or delete a reminder that the next owner needs.
-package reminders
+package recovery
 
 import (
 	"context"
@@ -25,6 +21,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
+
+// This file creates, lists and deletes the scheduler's reminders for the workflows of one app.
+//
+// A sidecar may have lost an instance by the time its call reaches the scheduler. So no name of a reminder is used for
+// two purposes, and a late call cannot replace or delete a reminder that the next owner needs.
 
 // refireAfter is how long the scheduler waits before it repeats a firing that has failed.
 const refireAfter = time.Second
@@ -49,8 +50,8 @@ type Scheduler interface {
 	DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteByMetadataRequest) error
 }
 
-// Client manages the reminders of one of the app's reserved actor types. It is safe for concurrent use.
-type Client struct {
+// ReminderClient manages the reminders of one of the app's reserved actor types. It is safe for concurrent use.
+type ReminderClient struct {
 	Scheduler Scheduler
 	ActorType string
 	// Collapse makes a periodic reminder fire only once when a test advances the clock past several firings.
@@ -71,7 +72,7 @@ type Reminder struct {
 
 // Create creates or replaces a reminder. A permanent error wraps record.ErrInvalid, because the commit that needs the
 // reminder can never succeed.
-func (c Client) Create(ctx context.Context, r Reminder) error {
+func (c ReminderClient) Create(ctx context.Context, r Reminder) error {
 	job := &schedulerv1.Job{Data: r.Data, FailurePolicy: new(commonv1.JobFailurePolicy)}
 	if r.Every > 0 {
 		job.Schedule = new("@every " + r.Every.String())
@@ -98,7 +99,7 @@ func (c Client) Create(ctx context.Context, r Reminder) error {
 }
 
 // Names returns the names of an actor's reminders.
-func (c Client) Names(ctx context.Context, actorID string) (names []string, _ error) {
+func (c ReminderClient) Names(ctx context.Context, actorID string) (names []string, _ error) {
 	jobs, err := c.Scheduler.List(ctx, &schedulerv1.ListJobsRequest{Metadata: c.Scheduler.ReminderMetadata(c.ActorType, actorID)})
 	for _, job := range jobs {
 		name := job.GetName()
@@ -108,7 +109,7 @@ func (c Client) Names(ctx context.Context, actorID string) (names []string, _ er
 }
 
 // Delete deletes a reminder. A name that the scheduler does not accept is no error, because no reminder has it.
-func (c Client) Delete(ctx context.Context, actorID, name string) error {
+func (c ReminderClient) Delete(ctx context.Context, actorID, name string) error {
 	err := c.Scheduler.Delete(ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: c.Scheduler.ReminderMetadata(c.ActorType, actorID)})
 	if failures.PermanentFromScheduler(err) {
 		return nil
@@ -117,12 +118,12 @@ func (c Client) Delete(ctx context.Context, actorID, name string) error {
 }
 
 // DeleteAll deletes all reminders of an actor.
-func (c Client) DeleteAll(ctx context.Context, actorID string) error {
+func (c ReminderClient) DeleteAll(ctx context.Context, actorID string) error {
 	return c.Scheduler.DeleteByMetadata(ctx, &schedulerv1.DeleteByMetadataRequest{Metadata: c.Scheduler.ReminderMetadata(c.ActorType, actorID)})
 }
 
 // describe drops the gRPC code of the scheduler's error, which a caller would take for the response of an instance.
-func (c Client) describe(operation, actorID string, err error) error {
+func (c ReminderClient) describe(operation, actorID string, err error) error {
 	if err == nil {
 		return nil
 	}
