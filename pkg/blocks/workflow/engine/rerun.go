@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry/rerun"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
@@ -21,7 +21,7 @@ import (
 // Rerun creates an instance that goes on from an event of one that has ended, and returns its id. If the source
 // only keeps undecided events, Rerun delivers those, and returns the id of their instance.
 func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRequest) (string, error) {
-	id, err := rerun.NewID(req)
+	id, err := retry.NewRerunID(req)
 	if err != nil {
 		return "", err
 	}
@@ -50,10 +50,10 @@ func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowF
 	events, now := raised.ForRerun(source.History), e.opts.Clock.Now()
 	asksForStart := req.GetEventID() == 0 && !req.GetOverwriteInput()
 	if asksForStart && hasOnlyEvents(source.History) {
-		history, inbox, err = rerun.FromFailure(events, source.ID, id, false, now)
+		history, inbox, err = retry.RerunFromFailure(events, source.ID, id, false, now)
 		inbox = slices.DeleteFunc(inbox, func(e *event) bool { return e.GetEventRaised() != nil })
 	} else {
-		history, err = rerun.History(events, req, id, now)
+		history, err = retry.RerunHistory(events, req, id, now)
 	}
 	if err != nil {
 		return nil, nil, refusal{status.Convert(err)}
@@ -92,7 +92,7 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 func (e *Engine) readSource(ctx context.Context, id, caller string) (*record.Instance, error) {
 	source, err := e.readVerified(ctx, id)
 	if errors.Is(err, record.ErrNotFound) {
-		return nil, refusal{status.Convert(rerun.NoSource(id))}
+		return nil, refusal{status.Convert(retry.NoRerunSource(id))}
 	}
 	if _, damaged := errors.AsType[*record.DamagedError](err); damaged {
 		return nil, refuse(codes.FailedPrecondition, "%v", err)
@@ -119,7 +119,7 @@ func (e *Engine) createRerun(ctx context.Context, id string, source *record.Inst
 			// An earlier try has created the instance, although the store has reported an error.
 			return nil
 		}
-		return refusal{status.Convert(rerun.Exists(id))}
+		return refusal{status.Convert(retry.RerunExists(id))}
 	}})
 	return err
 }

@@ -14,22 +14,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry/rerun"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 )
 
 // RerunFromFailure creates an instance that goes on from where another has failed, and returns its ID. If newID is "",
 // the ID follows from the failed execution. A repeated request then creates nothing, and reports that the rerun existed.
-// force accepts what rerun.Failed.Rerun would refuse.
+// force accepts what retry.RerunFailed.Rerun would refuse.
 func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, force bool) (id string, existed bool, err error) {
 	if !e.canExist(sourceID) {
-		return "", false, rerun.NoSource(sourceID)
+		return "", false, retry.NoRerunSource(sourceID)
 	}
 	source, err := e.opts.Records.Get(ctx, sourceID)
 	switch {
 	case errors.Is(err, record.ErrNotFound):
-		return "", false, rerun.NoSource(sourceID)
+		return "", false, retry.NoRerunSource(sourceID)
 	case err != nil:
 		return "", false, err
 	case workflowhistory.OriginOf(sourceID, source.Start, workflowhistory.KeptEvents) != "":
@@ -78,7 +78,7 @@ func (e *Engine) checkUnused(ctx context.Context, id string) error {
 	if status.Code(err) == codes.NotFound {
 		return nil
 	}
-	return cmp.Or(err, rerun.Exists(id))
+	return cmp.Or(err, retry.RerunExists(id))
 }
 
 // serveRerunFromFailure serves methodRerunFailed, and with force methodRerunForced.
@@ -113,7 +113,7 @@ func (e *Engine) serveRerunFromFailure(ctx context.Context, id, sourceID string,
 	return err
 }
 
-func (e *Engine) failedSource(ctx context.Context, source *record.Instance) rerun.Failed {
+func (e *Engine) failedSource(ctx context.Context, source *record.Instance) retry.RerunFailed {
 	childHistory := func(created *event) ([]*event, error) {
 		if cmp.Or(created.GetRouter().GetTargetAppID(), e.opts.AppID) != e.opts.AppID {
 			return nil, nil
@@ -132,7 +132,7 @@ func (e *Engine) failedSource(ctx context.Context, source *record.Instance) reru
 		}
 		return child.History, nil
 	}
-	return rerun.Failed{
+	return retry.RerunFailed{
 		ID: source.ID, History: raised.ForRerun(source.History), HasLateSignal: raised.HasLateSignal(source.Inbox),
 		Replay: e.replayer(ctx, source), ChildHistory: childHistory,
 	}

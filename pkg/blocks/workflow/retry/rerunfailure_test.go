@@ -1,4 +1,4 @@
-package rerun_test
+package retry_test
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry/rerun"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/historytest"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
 )
@@ -67,7 +67,7 @@ func TestFromFailure(t *testing.T) {
 		"a fan-out that exhausts a policy": {"| start call:0:a call:1:b | fail:0:down pause:2 | fire:2 call:3:a", "| fail:3:down | fail:1:down pause:4 | fire:4 call:5:b | fail:5:down end:down", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			history, inbox, err := rerun.FromFailure(parseHistory(t, c.kept+" "+c.rest), "old", "new", name == "a compensation", historytest.Minute(100))
+			history, inbox, err := retry.RerunFromFailure(parseHistory(t, c.kept+" "+c.rest), "old", "new", name == "a compensation", historytest.Minute(100))
 			require.NoError(t, err)
 			assert.Equal(t, withoutIdentity(parseHistory(t, c.kept)), withoutIdentity(history))
 			assert.Equal(t, withoutIdentity(parseHistory(t, c.inbox)), withoutIdentity(inbox))
@@ -85,7 +85,7 @@ func TestFromFailureNamesWhatWouldHelp(t *testing.T) {
 		"| start send:0 call:1:a | fail:1:down end:down":               `send the event "credit" again`,
 		"| start child:0 | child-fails:0 end:down":                     `repeat all steps of the child workflow "order"`,
 	} {
-		_, _, err := rerun.FromFailure(parseHistory(t, history), "old", "new", false, historytest.Minute(0))
+		_, _, err := retry.RerunFromFailure(parseHistory(t, history), "old", "new", false, historytest.Minute(0))
 		assert.ErrorContains(t, err, want)
 	}
 }
@@ -96,7 +96,7 @@ func TestARerunRestartsOnlyAChildThatHasDoneNothing(t *testing.T) {
 		"": false, "| start call:0:a | done:0 end:bug": false, "| start call:0:a call:1:b | fail:0:down end:down": false,
 		"| start send:0 end:bug": false, "| start child:0 | child-fails:0 end:down": false,
 	} {
-		source := rerun.Failed{
+		source := retry.RerunFailed{
 			ID: "old", History: parseHistory(t, "| start child:0 | child-fails:0 end:down"),
 			ChildHistory: func(*protos.HistoryEvent) ([]*protos.HistoryEvent, error) { return parseHistory(t, child), nil },
 		}
@@ -115,7 +115,7 @@ func TestARerunKeepsTheStepsOfAParallelBranch(t *testing.T) {
 			return c.Await(c.CallActivity("ship", ""))
 		}))
 	}}
-	source := rerun.Failed{
+	source := retry.RerunFailed{
 		ID: "old", History: parseHistory(t, "| start call:0:pay call:1:pack | fail:0:down | done:1 call:2:ship | done:2 end:down"),
 		Replay: func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error) {
 			return code.Turn(&protos.WorkflowRequest{PastEvents: past, NewEvents: events}), nil

@@ -1,4 +1,4 @@
-package rerun_test
+package retry_test
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry/rerun"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/historytest"
 )
 
@@ -52,7 +52,7 @@ func TestHistory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.req.SourceInstanceID = "old"
 			old, now := historytest.History(t, source...), historytest.Minute(100)
-			got, err := rerun.History(old, c.req, "new", now)
+			got, err := retry.RerunHistory(old, c.req, "new", now)
 			require.NoError(t, err)
 			require.Len(t, got, len(c.want))
 			assert.Equal(t, historytest.Minute(0), got[0].GetTimestamp().AsTime(), "the workflow's clock must not change")
@@ -89,20 +89,20 @@ func TestRefusals(t *testing.T) {
 		"target event '*protos.HistoryEvent_ExecutionCompleted' with ID '5' is not an event that can be rerun": {source, &request{EventID: 5}, codes.NotFound},
 	} {
 		c.req.SourceInstanceID = "old"
-		_, err := rerun.History(historytest.History(t, c.history...), c.req, "new", historytest.Minute(0))
+		_, err := retry.RerunHistory(historytest.History(t, c.history...), c.req, "new", historytest.Minute(0))
 		assert.EqualError(t, err, status.Error(c.code, text).Error())
 	}
 }
 
 func TestNewID(t *testing.T) {
-	id, err := rerun.NewID(&request{SourceInstanceID: "old", NewInstanceID: new("new")})
+	id, err := retry.NewRerunID(&request{SourceInstanceID: "old", NewInstanceID: new("new")})
 	require.NoError(t, err)
 	assert.Equal(t, "new", id)
-	id, err = rerun.NewID(&request{SourceInstanceID: "old"})
+	id, err = retry.NewRerunID(&request{SourceInstanceID: "old"})
 	require.NoError(t, err)
 	assert.Len(t, id, 36)
 	for _, req := range []*request{{}, {SourceInstanceID: "old", NewInstanceID: new("old")}} {
-		_, err = rerun.NewID(req)
+		_, err = retry.NewRerunID(req)
 		assert.Equal(t, codes.InvalidArgument, status.Code(err))
 	}
 }

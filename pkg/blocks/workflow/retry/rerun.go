@@ -1,7 +1,4 @@
-// Package rerun makes the history of a new workflow instance that goes on from an event of a finished one.
-//
-// Its errors are gRPC statuses with Dapr's codes and texts.
-package rerun
+package retry
 
 import (
 	"slices"
@@ -21,10 +18,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 )
 
-type event = protos.HistoryEvent
+// This file makes the history of a new workflow instance that goes on from an event of a finished one.
+//
+// Its errors are gRPC statuses with Dapr's codes and texts.
 
-// NewID returns the ID of the new instance: that of the request, or a random one.
-func NewID(req *protos.RerunWorkflowFromEventRequest) (string, error) {
+// NewRerunID returns the ID of the new instance: that of the request, or a random one.
+func NewRerunID(req *protos.RerunWorkflowFromEventRequest) (string, error) {
 	switch id := req.GetNewInstanceID(); {
 	case req.GetSourceInstanceID() == "":
 		return "", status.Error(codes.InvalidArgument, "rerun workflow source instance ID is required")
@@ -36,22 +35,22 @@ func NewID(req *protos.RerunWorkflowFromEventRequest) (string, error) {
 	return uuid.NewString(), nil
 }
 
-// NoSource returns the error for a source that does not exist.
-func NoSource(id string) error {
+// NoRerunSource returns the error for a source that does not exist.
+func NoRerunSource(id string) error {
 	return status.Errorf(codes.NotFound, "workflow instance does not exist with ID '%s'", id)
 }
 
-// Exists returns the error for a new ID that is in use, also by a finished instance.
-func Exists(id string) error {
+// RerunExists returns the error for a new ID that is in use, also by a finished instance.
+func RerunExists(id string) error {
 	return status.Errorf(codes.AlreadyExists, "workflow '%s' has already been created", id)
 }
 
-// History returns the history of the new instance, which shares no memory with the source's.
+// RerunHistory returns the history of the new instance, which shares no memory with the source's.
 //
 // It ends with the request's event and the steps that began together with it. The caller commits it with an empty
 // inbox and starts what steps.Open finds in it; a turn is not needed. Timers keep their time, so one that is over
 // fires at once. Children that run again get IDs below newID.
-func History(source []*protos.HistoryEvent, req *protos.RerunWorkflowFromEventRequest, newID string, now time.Time) ([]*protos.HistoryEvent, error) {
+func RerunHistory(source []*protos.HistoryEvent, req *protos.RerunWorkflowFromEventRequest, newID string, now time.Time) ([]*protos.HistoryEvent, error) {
 	at, err := find(source, req)
 	if err != nil {
 		return nil, err

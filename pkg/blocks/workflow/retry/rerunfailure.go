@@ -1,4 +1,4 @@
-package rerun
+package retry
 
 import (
 	"cmp"
@@ -14,13 +14,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 )
 
-// Failed is a failed instance, with what only the caller can find out about it.
-type Failed struct {
+// RerunFailed is a failed instance, with what only the caller can find out about it.
+type RerunFailed struct {
 	ID      string
 	History []*protos.HistoryEvent
 	// HasLateSignal says that an event or a termination has arrived since the failure. A rerun does not get it.
@@ -31,9 +30,9 @@ type Failed struct {
 	ChildHistory func(created *protos.HistoryEvent) ([]*protos.HistoryEvent, error)
 }
 
-// FromFailure is Failed.Rerun for a caller that has only the history.
-func FromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
-	return Failed{ID: sourceID, History: source}.Rerun(newID, force, now)
+// RerunFromFailure is RerunFailed.Rerun for a caller that has only the history.
+func RerunFromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
+	return RerunFailed{ID: sourceID, History: source}.Rerun(newID, force, now)
 }
 
 // Rerun returns the history and the inbox of a new instance that goes on from where this one has failed. They share no
@@ -42,7 +41,7 @@ func FromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bo
 //
 // Without force, it refuses what a retry refuses. It also refuses to repeat anything but the failed steps, because a
 // service cannot recognize a repetition under another ID.
-func (f Failed) Rerun(newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
+func (f RerunFailed) Rerun(newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
 	progress := workflowhistory.ProgressOf(f.History)
 	end := progress.Ended.GetExecutionCompleted()
 	switch parent := progress.Started.GetExecutionStarted().GetParentInstance(); {
@@ -76,14 +75,14 @@ func (f Failed) Rerun(newID string, force bool, now time.Time) (history, inbox [
 
 // plan lets the rule of a retry decide. It cuts the history before the failure, unless that would forget the steps of a
 // parallel branch, or other failures than those that a retry removes.
-func (f Failed) plan(fatal *protos.TaskFailureDetails, force bool, now time.Time) (retry.Plan, error) {
+func (f RerunFailed) plan(fatal *protos.TaskFailureDetails, force bool, now time.Time) (Plan, error) {
 	cut := failures.FirstToForget(f.History, fatal)
 	for cut > 0 && f.History[cut].GetWorkflowStarted() == nil {
 		cut--
 	}
 	forgotten := f.History[cut:]
-	plan, err := retry.Decide(retry.Instance{History: f.History, Now: now, Replay: f.Replay, ForRerun: true})
-	isRefused := errors.As(err, new(*retry.Refusal))
+	plan, err := Decide(Instance{History: f.History, Now: now, Replay: f.Replay, ForRerun: true})
+	isRefused := errors.As(err, new(*Refusal))
 	// If no step has failed, a replay would only tell whether the code is fixed. So such a rerun needs no worker.
 	skipsReplay := f.Replay == nil || !slices.ContainsFunc(f.History, failures.Is)
 	switch {
@@ -99,7 +98,7 @@ func (f Failed) plan(fatal *protos.TaskFailureDetails, force bool, now time.Time
 }
 
 // hasOnlyFailuresOf reports whether some events begin no step, and have exactly the failures that a plan removes.
-func hasOnlyFailuresOf(events []*event, plan retry.Plan) bool {
+func hasOnlyFailuresOf(events []*event, plan Plan) bool {
 	removed := make(map[int32]bool)
 	for _, s := range plan.Failed {
 		removed[s.Begun.GetEventId()] = true
@@ -109,8 +108,8 @@ func hasOnlyFailuresOf(events []*event, plan retry.Plan) bool {
 
 // forgetFrom ends the history before a turn. The inbox has the raised events since then, and the successful results of the
 // steps that stay.
-func (f Failed) forgetFrom(cut int) retry.Plan {
-	plan := retry.Plan{History: f.History[:cut]}
+func (f RerunFailed) forgetFrom(cut int) Plan {
+	plan := Plan{History: f.History[:cut]}
 	var begun workflowhistory.Steps
 	for _, e := range plan.History {
 		begun.Add(e)
@@ -126,7 +125,7 @@ func (f Failed) forgetFrom(cut int) retry.Plan {
 }
 
 // checkRepetitions refuses the events of a rerun that would repeat work which has not failed.
-func (f Failed) checkRepetitions(events []*event) error {
+func (f RerunFailed) checkRepetitions(events []*event) error {
 	refuse := func(format, name string) error {
 		return status.Errorf(codes.FailedPrecondition, `a rerun of %q would %s: continue it under its own ID with "dapr workflow retry", or add --force`,
 			f.ID, fmt.Sprintf(format, name))
@@ -136,7 +135,7 @@ func (f Failed) checkRepetitions(events []*event) error {
 	}
 	failed := failedSteps(f.History)
 	for _, e := range steps.Open(events) {
-		switch name := (retry.Step{Begun: e}).Name(); {
+		switch name := (Step{Begun: e}).Name(); {
 		case e.GetTimerCreated() != nil:
 		case !failed[e.GetEventId()]:
 			return refuse("repeat %.100q, which has no recorded result and may have succeeded", name)
@@ -150,7 +149,7 @@ func (f Failed) checkRepetitions(events []*event) error {
 }
 
 // childHasOnlyFailed reports whether a child is known to have no steps but timers and failed activities.
-func (f Failed) childHasOnlyFailed(created *event) (bool, error) {
+func (f RerunFailed) childHasOnlyFailed(created *event) (bool, error) {
 	if f.ChildHistory == nil {
 		return false, nil
 	}
