@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers/responses"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 	"github.com/hyperdapr/dapr/pkg/resource/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
@@ -23,7 +23,7 @@ func (b *Block) Services() []grpcapi.Service {
 	return []grpcapi.Service{{
 		TooLarge: b.pool.Refused,
 		Check:    b.checkKnown,
-		Desc:     responses.Tolerant(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize, b.activities.AdmitResult), Server: taskHub{block: b}, Group: group,
+		Desc:     workers.TolerantService(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize, b.activities.AdmitResult), Server: taskHub{block: b}, Group: group,
 		// Each call of a worker would begin a trace of its own.
 		Untraced: []string{"Hello", "GetWorkItems", "CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"},
 	}}

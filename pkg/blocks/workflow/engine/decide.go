@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers/responses"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/history/replay"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/proto119"
@@ -72,7 +72,7 @@ func decide(input turnInput, response *protos.WorkflowResponse) decision {
 	}
 	actions := response.GetActions()
 	for _, a := range actions {
-		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure.GetErrorType() == responses.Malformed {
+		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure.GetErrorType() == workers.MalformedResponse {
 			return input.failure(input.events, errors.New(failure.GetErrorMessage()))
 		}
 		if why := input.reportedStall(a); why != nil {
@@ -134,7 +134,7 @@ func (input turnInput) reportedStall(a *protos.WorkflowAction) *protos.Execution
 	end := a.GetCompleteWorkflow()
 	endsAsStalled := end.GetWorkflowStatus() == stalled
 	switch {
-	case endsAsStalled && end.GetFailureDetails().GetErrorType() == responses.TooLarge:
+	case endsAsStalled && end.GetFailureDetails().GetErrorType() == workers.ResponseTooLarge:
 		return tooLargeStall(errors.New(end.GetFailureDetails().GetErrorMessage()))
 	case endsAsStalled && end.GetDetails().GetValue() != "":
 		return newStall(protos.StalledReason_PATCH_MISMATCH, "%.1000s", end.GetDetails().GetValue())

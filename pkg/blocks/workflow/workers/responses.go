@@ -1,8 +1,4 @@
-// Package responses reads the responses of workers, also those that gRPC would refuse unread.
-//
-// A worker sends each response once, so a refused one would leave its task open for ever. Text that is not UTF-8 is
-// repaired. A response that is too large or malformed is replaced by one that says so, and the worker gets an error.
-package responses
+package workers
 
 import (
 	"bytes"
@@ -17,24 +13,28 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
+// This file reads the responses of workers, also those that gRPC would refuse unread.
+//
+// A worker sends each response once, so a refused one would leave its task open for ever. Text that is not UTF-8 is
+// repaired. A response that is too large or malformed is replaced by one that says so, and the worker gets an error.
+
 // The replacement for the response to a turn completes the workflow as STALLED, with a failure of one of these types.
 const (
-	TooLarge  = "AnswerTooLarge"
-	Malformed = "AnswerMalformed"
+	ResponseTooLarge  = "AnswerTooLarge"
+	MalformedResponse = "AnswerMalformed"
 )
 
-// Admit waits until an activity's result of size bytes may be read, or fails when ctx ends. done is called when the
+// AdmitResponse waits until an activity's result of size bytes may be read, or fails when ctx ends. done is called when the
 // service has handled the result.
-type Admit func(ctx context.Context, size int) (done func(), err error)
+type AdmitResponse func(ctx context.Context, size int) (done func(), err error)
 
-// Tolerant returns a description of TaskHubSidecarService whose methods for responses read them with this package. limit
+// TolerantService returns a description of TaskHubSidecarService whose methods for responses read them with this package. limit
 // is the size of the largest response, in bytes.
-func Tolerant(service *grpc.ServiceDesc, limit int, admit Admit) *grpc.ServiceDesc {
+func TolerantService(service *grpc.ServiceDesc, limit int, admit AdmitResponse) *grpc.ServiceDesc {
 	tolerant := *service
 	tolerant.Methods = slices.Clone(service.Methods)
 	for i, m := range tolerant.Methods {
@@ -47,7 +47,7 @@ func Tolerant(service *grpc.ServiceDesc, limit int, admit Admit) *grpc.ServiceDe
 
 // tolerate changes only how a handler decodes. So a replacement passes the same checks as any response, such as that of
 // the API token.
-func tolerate(handler grpc.MethodHandler, limit int, admit Admit) grpc.MethodHandler {
+func tolerate(handler grpc.MethodHandler, limit int, admit AdmitResponse) grpc.MethodHandler {
 	return func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		var refusal error
 		release := func() {}
@@ -85,7 +85,7 @@ func read(body io.Reader, size, limit int, response proto.Message) (refusal, err
 		if err := salvage(body, response); err != nil {
 			return nil, err
 		}
-		replace(response, TooLarge, &workers.TooLargeError{What: what, Size: size, Limit: limit})
+		replace(response, ResponseTooLarge, &TooLargeError{What: what, Size: size, Limit: limit})
 		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d): the limit is %s; raise it with --max-body-size",
 			size, limit, quantity.Exact(int64(limit))), nil
 	}
@@ -101,7 +101,7 @@ func read(body io.Reader, size, limit int, response proto.Message) (refusal, err
 	}
 	why := fmt.Errorf("%s cannot be decoded: update the SDK of the worker (%w)", what, malformed)
 	err = salvage(bytes.NewReader(data), response)
-	replace(response, Malformed, why)
+	replace(response, MalformedResponse, why)
 	return status.Error(codes.InvalidArgument, why.Error()), err
 }
 

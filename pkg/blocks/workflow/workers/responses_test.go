@@ -1,4 +1,4 @@
-package responses
+package workers
 
 import (
 	"bytes"
@@ -61,7 +61,7 @@ func TestEveryAnswerReachesTheServer(t *testing.T) {
 		assert.Positive(t, admitted.Load())
 		assert.Equal(t, admitted.Load(), handled.Load())
 	}()
-	server.RegisterService(Tolerant(&protos.TaskHubSidecarService_ServiceDesc, limit, admit), h)
+	server.RegisterService(TolerantService(&protos.TaskHubSidecarService_ServiceDesc, limit, admit), h)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	go func() { _ = server.Serve(listener) }()

@@ -1,4 +1,4 @@
-package responses
+package workers
 
 import (
 	"bufio"
