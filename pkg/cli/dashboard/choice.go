@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
@@ -60,7 +60,7 @@ func withChosen(options []string, chosen string) []string {
 }
 
 func arguments(words string, operands []string, flags ...string) []string {
-	return commandline.Arguments(words, operands, flags...)
+	return source.CommandArguments(words, operands, flags...)
 }
 
 func nonEmpty(values ...string) []string {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/appcontrol"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 )
@@ -69,10 +68,10 @@ func withValues(path string, values url.Values, pairs []string) string {
 }
 
 // Command returns a command line of dapr for a shell, with the flags that choose the cluster and the namespace.
-func (r *request) Command(args ...string) string { return commandline.For(r.Source, args...) }
+func (r *request) Command(args ...string) string { return source.CommandFor(r.Source, args...) }
 
 // PlainCommand is like Command, for commands that know no namespace.
-func (r *request) PlainCommand(args ...string) string { return commandline.Plain(r.Source, args...) }
+func (r *request) PlainCommand(args ...string) string { return source.PlainCommand(r.Source, args...) }
 
 // Pager returns the links below a list. next is the value of "page" for the next page, or "" on the last one.
 func (r *request) Pager(next string) template.HTML {

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/image"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/appimage"
@@ -185,9 +184,9 @@ func (opts *options) showChanges(ctx context.Context, d *release.Deployment) err
 // printCommands suggests how to call the apps that listen, and how to see them.
 func (opts *options) printCommands(project *mapping.Project, r *release.Release) {
 	where := source.Source{Cluster: r.Cluster, Namespace: r.Namespace}
-	where.Flags = commandline.Arguments("", nil, "--context", opts.KubeContext, "--kubeconfig", opts.Kubeconfig)
+	where.Flags = source.CommandArguments("", nil, "--context", opts.KubeContext, "--kubeconfig", opts.Kubeconfig)
 	line := func(args ...string) printable.Lines {
-		return printable.Lines("\n    " + commandline.For(where, args...))
+		return printable.Lines("\n    " + source.CommandFor(where, args...))
 	}
 	var calls printable.Lines
 	for _, id := range slices.Sorted(maps.Keys(project.Values.Apps)) {

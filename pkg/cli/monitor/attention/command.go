@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
@@ -12,14 +11,14 @@ import (
 func (i Item) Command(src source.Source) string {
 	p, q := i.Place, i.Values()
 	command := func(words string, operands []string, flags ...string) string {
-		return commandline.For(src, commandline.Arguments(words, operands, flags...)...)
+		return source.CommandFor(src, source.CommandArguments(words, operands, flags...)...)
 	}
 	topic, subscriber := []string{q["topic"]}, []string{"--app-id", q["app"], "--pubsub", q["pubsub"]}
 	switch {
 	case i.NoSuchApp:
-		return commandline.Plain(src, "list")
+		return source.PlainCommand(src, "list")
 	case i.exit.Container != "": // "dapr logs -k" shows only the sidecar's log
-		return commandline.Kubectl(src, i.exit.LogArguments()...)
+		return source.KubectlCommand(src, i.exit.LogArguments()...)
 	case p.View == "app", p.View == "logs":
 		return command("logs", nil, "--app-id", q["id"])
 	case p.View == "traces": // a cluster keeps no traces
@@ -29,7 +28,7 @@ func (i Item) Command(src source.Source) string {
 	case p.View == "workflows":
 		return command("workflow list", nil, "--app-id", q["app"], "--filter-name", q["name"], "--filter-status", q["status"])
 	case p.View != "events":
-		return commandline.Plain(src, "doctor")
+		return source.PlainCommand(src, "doctor")
 	case q["topic"] == "":
 		return command("topics", nil)
 	case q["of"] == OfDelayed:

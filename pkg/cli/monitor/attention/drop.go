@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
@@ -35,16 +35,16 @@ func (a App) canPurge(pubsub string) bool {
 }
 
 func (s System) howToPurge(app, pubsub, topic string) string {
-	args := commandline.Arguments("topics purge", []string{topic}, "--app-id", app, "--pubsub", pubsub)
-	return after(". To drop all waiting events: ", commandline.For(s.Source, args...))
+	args := source.CommandArguments("topics purge", []string{topic}, "--app-id", app, "--pubsub", pubsub)
+	return after(". To drop all waiting events: ", source.CommandFor(s.Source, args...))
 }
 
 func (s System) howToUnsubscribe(app, pubsub, topic string) string {
-	args := commandline.Arguments("topics unsubscribe", []string{topic}, "--app-id", app, "--pubsub", pubsub)
-	return after(". If the subscriber is gone for good: ", commandline.For(s.Source, args...))
+	args := source.CommandArguments("topics unsubscribe", []string{topic}, "--app-id", app, "--pubsub", pubsub)
+	return after(". If the subscriber is gone for good: ", source.CommandFor(s.Source, args...))
 }
 
 func (s System) howToDeleteFailing(noun, filter string) string {
-	args := commandline.Arguments("scheduler delete-all --failing", []string{filter})
-	return after(". To delete the failing "+noun+": ", commandline.For(s.Source, args...))
+	args := source.CommandArguments("scheduler delete-all --failing", []string{filter})
+	return after(". To delete the failing "+noun+": ", source.CommandFor(s.Source, args...))
 }

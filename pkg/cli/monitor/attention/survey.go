@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
@@ -83,7 +82,7 @@ func dropStalled(src source.Source, appID string, i *workflowapi.Instance) strin
 	if i == nil || i.Status != "STALLED" || i.StallReason == workflowapi.StallFailure {
 		return ""
 	}
-	return commandline.For(src, commandline.Arguments("workflow terminate", nil, "--app-id", appID, "--filter-name", i.Name, "--filter-status", i.Status)...)
+	return source.CommandFor(src, source.CommandArguments("workflow terminate", nil, "--app-id", appID, "--filter-name", i.Name, "--filter-status", i.Status)...)
 }
 
 // The index counts instances only by status, so those that were rerun must be read. A survey reads the newest firstExamined,

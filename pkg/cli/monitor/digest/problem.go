@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/client/source/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
@@ -146,5 +145,5 @@ func ofSymptom(app string, s symptom.Symptom) problem {
 }
 
 func explainCommand(app, instance string) string {
-	return "see: " + commandline.For(source.Source{Namespace: "default"}, commandline.Arguments("workflow explain", []string{instance}, "--app-id", app)...)
+	return "see: " + source.CommandFor(source.Source{Namespace: "default"}, source.CommandArguments("workflow explain", []string{instance}, "--app-id", app)...)
 }

@@ -1,4 +1,4 @@
-package commandline
+package source
 
 import (
 	"os/exec"

@@ -1,5 +1,4 @@
-// Package commandline writes the commands that the dashboard and the list of what needs attention suggest.
-package commandline
+package source
 
 import (
 	"fmt"
@@ -8,14 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
-// Arguments returns those of a command: its words, the operands, and the flags that have a value. The flags are
+// This file writes the commands that the dashboard and the list of what needs attention suggest.
+
+// CommandArguments returns those of a command: its words, the operands, and the flags that have a value. The flags are
 // pairs of name and value.
-func Arguments(words string, operands []string, flags ...string) []string {
+func CommandArguments(words string, operands []string, flags ...string) []string {
 	var given []string
 	for pair := range slices.Chunk(flags, 2) {
 		if pair[1] != "" {
@@ -28,9 +28,9 @@ func Arguments(words string, operands []string, flags ...string) []string {
 	return slices.Concat(strings.Fields(words), operands, given)
 }
 
-// For returns a command line of dapr for a shell, with the flags that choose the cluster and the namespace. It returns
+// CommandFor returns a command line of dapr for a shell, with the flags that choose the cluster and the namespace. It returns
 // "" if the command cannot reach the source.
-func For(src source.Source, args ...string) string {
+func CommandFor(src Source, args ...string) string {
 	var flags []string
 	if src.InCluster() {
 		flags = append(flags, "-k")
@@ -41,8 +41,8 @@ func For(src source.Source, args ...string) string {
 	return commandLine(src, args, slices.Concat(flags, src.Flags))
 }
 
-// Plain is like For, for commands that know no namespace.
-func Plain(src source.Source, args ...string) string {
+// PlainCommand is like CommandFor, for commands that know no namespace.
+func PlainCommand(src Source, args ...string) string {
 	if src.InCluster() {
 		return commandLine(src, args, slices.Concat([]string{"-k"}, src.Flags))
 	}
@@ -50,7 +50,7 @@ func Plain(src source.Source, args ...string) string {
 }
 
 // commandLine puts the flags at the end of the arguments, or before "--".
-func commandLine(src source.Source, args, flags []string) string {
+func commandLine(src Source, args, flags []string) string {
 	if src.ByAddress() && !addressed.Supports(args) {
 		return ""
 	}
@@ -61,8 +61,8 @@ func commandLine(src source.Source, args, flags []string) string {
 	return join(slices.Concat([]string{"dapr"}, args[:at], flags, args[at:]))
 }
 
-// Kubectl returns a command line of kubectl for a shell, with the flags that choose the cluster.
-func Kubectl(src source.Source, args ...string) string {
+// KubectlCommand returns a command line of kubectl for a shell, with the flags that choose the cluster.
+func KubectlCommand(src Source, args ...string) string {
 	return join(slices.Concat([]string{"kubectl"}, args, src.Flags))
 }
 
