@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
@@ -36,7 +35,7 @@ type faultKey struct {
 }
 
 type cachedFault struct {
-	fault *workflowfault.Fault
+	fault *workflows.Fault
 	// waiting holds until the instance changes, and updated is its Updated at the reading.
 	waiting waitSummary
 	updated time.Time
@@ -80,7 +79,7 @@ func (c *faultCache) fill(ctx context.Context, app *workflows.App, rows []*insta
 			i.Fault = known.fault
 			continue
 		}
-		i.Fault = workflowfault.OfSummary(i.Instance)
+		i.Fault = workflows.FaultOfSummary(i.Instance)
 		if i.Status == "RUNNING" {
 			unread++
 		}
@@ -96,7 +95,7 @@ func (c *faultCache) refresh(ctx context.Context, app *workflows.App, rows []*in
 		if i.waits() {
 			return known.due.After(began)
 		}
-		return known.read || known.due.After(began) || !workflowfault.HasDetails(i.Instance)
+		return known.read || known.due.After(began) || !workflows.HasFaultDetails(i.Instance)
 	})
 	slices.SortStableFunc(due, func(a, b *instance) int { return c.get(app, a).due.Compare(c.get(app, b).due) })
 	var group panics.Group
@@ -117,7 +116,7 @@ func (c *faultCache) read(ctx context.Context, app *workflows.App, i *instance, 
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
-	explained, fault, err := workflowfault.Explain(limited, app, i.Instance)
+	explained, fault, err := workflows.ExplainFault(limited, app, i.Instance)
 	if ctx.Err() != nil { // The request for the page has ended, and its stream loads the list again.
 		return
 	}

@@ -15,7 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
+	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -94,7 +94,7 @@ func icon(name string) template.HTML {
 
 // causeOf returns an error without the wrappers of the SDKs, and without credentials. errorType may be "".
 func causeOf(errorType, message string) string {
-	return credential.Mask((&workflowfault.Fault{Type: errorType, Message: message}).Cause())
+	return credential.Mask((&workflows.Fault{Type: errorType, Message: message}).Cause())
 }
 
 // extent gives the size of a value, and says if formatted cuts it.

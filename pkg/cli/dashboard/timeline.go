@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
@@ -46,10 +45,10 @@ type fanOut struct {
 func (s step) IsTask() bool { return len(s.Bars) > 0 }
 
 // Fault returns the latest failure of the step that the history has, or nil.
-func (s step) Fault() *workflowfault.Fault {
+func (s step) Fault() *workflows.Fault {
 	for _, a := range slices.Backward(s.Attempts) {
 		if a.Failed {
-			return &workflowfault.Fault{Type: a.ErrorType, Message: a.Error, Stack: a.StackTrace}
+			return &workflows.Fault{Type: a.ErrorType, Message: a.Error, Stack: a.StackTrace}
 		}
 	}
 	return nil

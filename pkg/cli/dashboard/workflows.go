@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
@@ -54,7 +53,7 @@ type instance struct {
 	// now is when it was read, by the clock of the workflows.
 	now time.Time
 	// Fault is nil if the instance has none.
-	Fault *workflowfault.Fault
+	Fault *workflows.Fault
 	// Waiting is zero outside the list, and until the list has read the instance.
 	Waiting waitSummary
 }
@@ -122,7 +121,7 @@ type workflowCourse struct {
 	// LastFailedRun, RunOf and EventsOf link the instances that raise-or-start has made of one ID. Each may be "".
 	LastFailedRun, RunOf, EventsOf string
 	// Own is the error that has left the workflow's code, or nil. It wraps the Fault of a step.
-	Own *workflowfault.Fault
+	Own *workflows.Fault
 	// Remedy says how a failed instance can go on. RetryRefused is "", or the word for why a retry would not help.
 	Remedy       wait
 	RetryRefused string
@@ -192,7 +191,7 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 		w := workflowCourse{instance: instance{Instance: e.Instance, now: r.now()}, App: app.ID, TraceID: course.TraceID, MoreWaits: e.More, Unconsumed: e.Unconsumed}
 		course.AddFailures(&e)
 		app.AddCauses(ctx, &e)
-		w.Fault, w.Own = workflowfault.Of(e, course), workflowfault.OfWorkflow(e)
+		w.Fault, w.Own = workflows.FaultOf(e, course), workflows.FaultOfWorkflow(e)
 		course.AddRetries(e.Retries)
 		w.Remedy = r.waitOf(workflowapi.Wait{Remedy: e.Remedy}, app.ID)
 		w.RetryRefused = e.RetryRefused

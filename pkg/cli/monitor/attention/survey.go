@@ -8,7 +8,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -124,9 +123,9 @@ func describeNewest(ctx context.Context, app *workflows.App, i *workflowapi.Inst
 		return ""
 	}
 	text := "The newest is " + i.ID + " of " + i.Name
-	fault := workflowfault.OfSummary(*i)
+	fault := workflows.FaultOfSummary(*i)
 	if lacksType := i.Status == "FAILED" || fault != nil && fault.IsWrapped(); lacksType {
-		fault, _ = workflowfault.Read(ctx, app, *i) // After an error, it is still the summary's.
+		fault, _ = workflows.ReadFault(ctx, app, *i) // After an error, it is still the summary's.
 	}
 	if fault == nil {
 		return text

@@ -1,4 +1,4 @@
-package workflowfault_test
+package workflows_test
 
 import (
 	"testing"
@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
@@ -27,7 +26,7 @@ func TestOnlyAStepThatIsRepeatedCountsAsRetrying(t *testing.T) {
 		status string
 		steps  steps
 		waits  []workflowapi.Wait
-		want   *workflowfault.Retry
+		want   *workflows.FaultRetry
 	}{
 		"the first attempt":       {"RUNNING", steps{{running}}, nil, nil},
 		"a caught failure":        {"RUNNING", steps{{pausing, failed}, {running}}, nil, nil},
@@ -35,17 +34,17 @@ func TestOnlyAStepThatIsRepeatedCountsAsRetrying(t *testing.T) {
 		"a terminated instance":   {"TERMINATED", steps{{pausing}}, nil, nil},
 		"a result after the wait": {"RUNNING", steps{{completed}}, ninth, nil},
 		"a held activity":         {"RUNNING", steps{{running}}, held, nil},
-		"a policy's pause":        {"RUNNING", steps{{pausing, pausing}}, nil, &workflowfault.Retry{Attempt: 3, Due: due}},
-		"a policy's attempt":      {"RUNNING", steps{{pausing, running}}, nil, &workflowfault.Retry{Attempt: 2}},
-		"activityRetries":         {"RUNNING", steps{{running}}, ninth, &workflowfault.Retry{Attempt: 9, Max: 20, Due: due}},
-		"a fan-out":               {"RUNNING", steps{{pausing}, {pausing, pausing, running}, {running}}, nil, &workflowfault.Retry{Attempt: 3, Others: 1}},
+		"a policy's pause":        {"RUNNING", steps{{pausing, pausing}}, nil, &workflows.FaultRetry{Attempt: 3, Due: due}},
+		"a policy's attempt":      {"RUNNING", steps{{pausing, running}}, nil, &workflows.FaultRetry{Attempt: 2}},
+		"activityRetries":         {"RUNNING", steps{{running}}, ninth, &workflows.FaultRetry{Attempt: 9, Max: 20, Due: due}},
+		"a fan-out":               {"RUNNING", steps{{pausing}, {pausing, pausing, running}, {running}}, nil, &workflows.FaultRetry{Attempt: 3, Others: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var course workflows.Course
 			for _, attempts := range c.steps {
 				course.Steps = append(course.Steps, &workflows.Step{Kind: workflows.ActivityStep, Name: "charge", Attempts: attempts})
 			}
-			f := workflowfault.Of(workflowapi.Explanation{Instance: workflowapi.Instance{Status: c.status}, Waits: c.waits}, course)
+			f := workflows.FaultOf(workflowapi.Explanation{Instance: workflowapi.Instance{Status: c.status}, Waits: c.waits}, course)
 			if c.want == nil {
 				assert.Nil(t, f)
 				return
@@ -64,10 +63,10 @@ func TestAFaultIsTheInnermostFatalError(t *testing.T) {
 			Kind: "activity", Name: "charge", Attempts: 3, ErrorType: "OSError", ErrorMessage: "down", StackTrace: "inner",
 		}}},
 	}
-	assert.Equal(t, &workflowfault.Fault{Type: "KeyError", Message: "'totl'", Stack: "outer"}, workflowfault.Of(e, workflows.Course{}))
+	assert.Equal(t, &workflows.Fault{Type: "KeyError", Message: "'totl'", Stack: "outer"}, workflows.FaultOf(e, workflows.Course{}))
 	e.FailedSteps[0].Fatal = true
-	want := &workflowfault.Fault{Step: "activity charge", Child: "p1", Type: "OSError", Message: "down", Stack: "inner", Failures: 3}
-	assert.Equal(t, want, workflowfault.Of(e, workflows.Course{}))
+	want := &workflows.Fault{Step: "activity charge", Child: "p1", Type: "OSError", Message: "down", Stack: "inner", Failures: 3}
+	assert.Equal(t, want, workflows.FaultOf(e, workflows.Course{}))
 }
 
 func TestCause(t *testing.T) {
@@ -85,7 +84,7 @@ func TestCause(t *testing.T) {
 		{"DaprGrpcError", rpc + "\"\n> for a", `DaprGrpcError: no "db" (NOT_FOUND) for a`},
 		{"", rpc + "…", `no "db" (NOT_FOUND)`},
 	} {
-		f := workflowfault.Fault{Type: c[0], Message: c[1]}
+		f := workflows.Fault{Type: c[0], Message: c[1]}
 		assert.Equal(t, c[2], f.Cause())
 	}
 }

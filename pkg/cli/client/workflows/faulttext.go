@@ -1,4 +1,4 @@
-package workflowfault
+package workflows
 
 import (
 	"cmp"

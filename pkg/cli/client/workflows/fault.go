@@ -1,5 +1,4 @@
-// Package workflowfault finds the error that has failed or stalled a workflow instance, or that makes it retry a step.
-package workflowfault
+package workflows
 
 import (
 	"cmp"
@@ -7,9 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
+
+// This file finds the error that has failed or stalled a workflow instance, or that makes it retry a step.
 
 // Fault is an error of an instance.
 type Fault struct {
@@ -22,11 +22,11 @@ type Fault struct {
 	// Failures counts the step's failed attempts.
 	Failures int
 	// Retry is nil unless the step is being repeated.
-	Retry *Retry
+	Retry *FaultRetry
 }
 
-// Retry is the running or the next attempt of a step.
-type Retry struct {
+// FaultRetry is the running or the next attempt of a step.
+type FaultRetry struct {
 	// Attempt is 2 after the first failure. Max is 0 if the limit is not known, as with the retry policy of an SDK.
 	Attempt, Max int
 	// Due is zero once the attempt has begun.
@@ -35,8 +35,8 @@ type Retry struct {
 	Others int
 }
 
-// OfSummary returns the fault that a list of instances reveals, or nil. It has neither a step nor a stack.
-func OfSummary(i workflowapi.Instance) *Fault {
+// FaultOfSummary returns the fault that a list of instances reveals, or nil. It has neither a step nor a stack.
+func FaultOfSummary(i workflowapi.Instance) *Fault {
 	if i.StallReason == workflowapi.StallFailure {
 		return &Fault{Type: i.StallErrorType, Message: i.StallError}
 	}
@@ -46,41 +46,41 @@ func OfSummary(i workflowapi.Instance) *Fault {
 	return nil
 }
 
-// HasDetails reports whether Read can find more than OfSummary.
-func HasDetails(i workflowapi.Instance) bool {
+// HasFaultDetails reports whether ReadFault can find more than FaultOfSummary.
+func HasFaultDetails(i workflowapi.Instance) bool {
 	return i.Status == "RUNNING" || i.Status == "FAILED" || i.StallReason == workflowapi.StallFailure
 }
 
-// Read returns the fault in the history of a listed instance, or nil. With an error, it returns OfSummary.
-func Read(ctx context.Context, app *workflows.App, i workflowapi.Instance) (*Fault, error) {
-	_, f, err := Explain(ctx, app, i)
+// ReadFault returns the fault in the history of a listed instance, or nil. With an error, it returns FaultOfSummary.
+func ReadFault(ctx context.Context, app *App, i workflowapi.Instance) (*Fault, error) {
+	_, f, err := ExplainFault(ctx, app, i)
 	return f, err
 }
 
-// Explain is Read, and also returns the explanation that it has used. It reads the history only if HasDetails.
-func Explain(ctx context.Context, app *workflows.App, i workflowapi.Instance) (e workflowapi.Explanation, f *Fault, err error) {
+// ExplainFault is ReadFault, and also returns the explanation that it has used. It reads the history only if HasFaultDetails.
+func ExplainFault(ctx context.Context, app *App, i workflowapi.Instance) (e workflowapi.Explanation, f *Fault, err error) {
 	e.Instance = i
 	// A failed instance has everything in its history, and its explanation may cost the app a replay.
 	if i.Status != "FAILED" {
 		if e, err = app.Waits(ctx, i.ID); err != nil {
-			return e, OfSummary(i), err
+			return e, FaultOfSummary(i), err
 		}
 	}
-	if !HasDetails(i) {
-		return e, OfSummary(i), nil
+	if !HasFaultDetails(i) {
+		return e, FaultOfSummary(i), nil
 	}
 	course, err := app.Course(ctx, i.ID)
 	if err != nil {
-		return e, OfSummary(i), err
+		return e, FaultOfSummary(i), err
 	}
 	course.AddFailures(&e)
 	app.AddCauses(ctx, &e)
-	return e, Of(e, course), nil
+	return e, FaultOf(e, course), nil
 }
 
-// OfWorkflow returns the error with which an instance has failed or stalled, or nil. It may only wrap a step's error.
-func OfWorkflow(e workflowapi.Explanation) *Fault {
-	f := OfSummary(e.Instance)
+// FaultOfWorkflow returns the error with which an instance has failed or stalled, or nil. It may only wrap a step's error.
+func FaultOfWorkflow(e workflowapi.Explanation) *Fault {
+	f := FaultOfSummary(e.Instance)
 	if f != nil {
 		f.Type = cmp.Or(f.Type, e.ErrorType)
 		f.Stack = e.StackTrace
@@ -88,9 +88,9 @@ func OfWorkflow(e workflowapi.Explanation) *Fault {
 	return f
 }
 
-// Of returns the fault of an explanation to which the course has added its failures, or nil.
-func Of(e workflowapi.Explanation, course workflows.Course) *Fault {
-	f := OfWorkflow(e)
+// FaultOf returns the fault of an explanation to which the course has added its failures, or nil.
+func FaultOf(e workflowapi.Explanation, course Course) *Fault {
+	f := FaultOfWorkflow(e)
 	switch {
 	case f == nil && e.Status == "RUNNING":
 		return mostRepeated(e.Waits, course.Steps)
@@ -108,7 +108,7 @@ func Of(e workflowapi.Explanation, course workflows.Course) *Fault {
 }
 
 // mostRepeated returns the open step with the most failures, or nil.
-func mostRepeated(waits []workflowapi.Wait, steps []*workflows.Step) *Fault {
+func mostRepeated(waits []workflowapi.Wait, steps []*Step) *Fault {
 	bySidecar := make(map[int32]workflowapi.Attempt)
 	for _, w := range waits {
 		if w.EventID != nil && w.Attempt.Number > 0 && !w.Attempt.Postponed {
@@ -132,11 +132,11 @@ func mostRepeated(waits []workflowapi.Wait, steps []*workflows.Step) *Fault {
 }
 
 // repeated returns nil unless the sidecar or the workflow repeats a step. Only the workflow's attempts are in the history.
-func repeated(s *workflows.Step, bySidecar map[int32]workflowapi.Attempt) *Fault {
+func repeated(s *Step, bySidecar map[int32]workflowapi.Attempt) *Fault {
 	last := s.Last()
 	isOpen := last.End.IsZero()
 	if a, ok := bySidecar[last.EventID]; ok && isOpen {
-		return &Fault{Type: a.LastErrorType, Message: a.LastError, Failures: a.Number - 1, Retry: &Retry{Max: a.Max, Due: a.Next}}
+		return &Fault{Type: a.LastErrorType, Message: a.LastError, Failures: a.Number - 1, Retry: &FaultRetry{Max: a.Max, Due: a.Next}}
 	}
 	failures := len(s.Attempts)
 	switch {
@@ -148,12 +148,12 @@ func repeated(s *workflows.Step, bySidecar map[int32]workflowapi.Attempt) *Fault
 	failed := s.Attempts[failures-1]
 	return &Fault{
 		Child: failed.Instance, AppID: s.AppID, Type: failed.ErrorType, Message: failed.Error, Stack: failed.StackTrace,
-		Failures: failures, Retry: &Retry{Due: last.RetryAt},
+		Failures: failures, Retry: &FaultRetry{Due: last.RetryAt},
 	}
 }
 
 func phrase(kind, name string) string {
-	if kind == workflows.ChildStep {
+	if kind == ChildStep {
 		return "child workflow " + name
 	}
 	return "activity " + name
