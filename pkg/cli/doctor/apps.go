@@ -16,7 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog/clientpassword"
@@ -43,7 +42,7 @@ func checkPods(ctx context.Context, s *snapshot) ([]Finding, error) {
 	ready := 0
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
+		if !inject.Enabled(pod.Annotations) || !kubernetes.PodActive(pod) {
 			continue
 		}
 		if !inject.HasSidecar(pod) {
@@ -314,7 +313,7 @@ func (s *snapshot) missingConfigurations(all []*resource.Configuration) []Findin
 	for i := range s.pods {
 		pod := &s.pods[i]
 		name := pod.Annotations[inject.Prefix+"config"]
-		if name == "" || !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
+		if name == "" || !inject.Enabled(pod.Annotations) || !kubernetes.PodActive(pod) {
 			continue
 		}
 		if !slices.ContainsFunc(all, func(c *resource.Configuration) bool { return c.Name() == name && c.Namespace() == pod.Namespace }) {

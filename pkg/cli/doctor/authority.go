@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/security/revoked"
@@ -74,10 +74,10 @@ func lastExpiry(text []byte) (time.Time, error) {
 // has the current ones only in memory.
 func (s *snapshot) staleAnchors(pod *corev1.Pod, current []byte) []Finding {
 	renewedUntil, err := lastExpiry(current)
-	if err != nil || !podinfo.Active(pod) {
+	if err != nil || !kubernetes.PodActive(pod) {
 		return nil
 	}
-	given := podinfo.Anchors(pod)
+	given := kubernetes.SidecarAnchors(pod)
 	end, err := lastExpiry(given)
 	if err == nil && end.Before(renewedUntil) && end.Sub(s.Now()) < authority.ExpiresSoon {
 		return []Finding{warn("the pod %s/%s was created with root certificates that are valid until %s", pod.Namespace, pod.Name, date(end)).

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -59,7 +58,7 @@ func (s *snapshot) outages() (down []outage, serving int) {
 		}
 	}
 	for app, pods := range s.replicas {
-		if i := slices.IndexFunc(pods, podinfo.Active); i >= 0 {
+		if i := slices.IndexFunc(pods, kubernetes.PodActive); i >= 0 {
 			wanted[app] = fmt.Sprintf("kubectl describe pod %s -n %s", pods[i].Name, pods[i].Namespace)
 		}
 	}
@@ -73,8 +72,8 @@ func (s *snapshot) outages() (down []outage, serving int) {
 
 // anyStarts counts a terminating pod only until its successor exists.
 func (s *snapshot) anyStarts(pods []*corev1.Pod) bool {
-	hasSuccessor := slices.ContainsFunc(pods, podinfo.Active)
-	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return podinfo.Active(pod) == hasSuccessor && s.isStarting(pod) })
+	hasSuccessor := slices.ContainsFunc(pods, kubernetes.PodActive)
+	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return kubernetes.PodActive(pod) == hasSuccessor && s.isStarting(pod) })
 }
 
 // checkApps checks that each app has a ready replica, unless it is scaled to zero or is a Job.

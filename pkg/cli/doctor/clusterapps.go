@@ -5,7 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
@@ -22,7 +22,7 @@ func (s *snapshot) appWorkloads() ([]trial.Workload, error) {
 		known[appName(w.Pod)] = true
 	}
 	for i := range s.pods {
-		if pod := &s.pods[i]; inject.Enabled(pod.Annotations) && podinfo.Active(pod) && !known[appName(pod)] {
+		if pod := &s.pods[i]; inject.Enabled(pod.Annotations) && kubernetes.PodActive(pod) && !known[appName(pod)] {
 			known[appName(pod)] = true
 			all = append(all, trial.Workload{Kind: "Pod", Name: pod.Name, Pod: pod})
 		}

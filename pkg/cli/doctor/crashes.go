@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -16,10 +16,10 @@ func (s *snapshot) crashes() []Finding {
 	var found []Finding
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
+		if !inject.Enabled(pod.Annotations) || !kubernetes.PodActive(pod) {
 			continue
 		}
-		for _, e := range podinfo.Exits(pod) {
+		for _, e := range kubernetes.Exits(pod) {
 			if e.Loops {
 				found = append(found, problem("the container %s of the pod %s/%s crashes after each start; it has restarted %d times", e.Container, e.Namespace, e.Pod, e.Restarts).
 					WithEffect(s.effectOf(pod, "")).WithFix("%s", readLog(e)))
@@ -37,18 +37,18 @@ func (s *snapshot) crashes() []Finding {
 
 // restarts returns an exit for each app of which it is too early to say whether it is in a crash loop. For example, a
 // new replica has exited once, and runs again without being ready.
-func (s *snapshot) restarts() map[string]podinfo.Exit {
-	restarts := make(map[string]podinfo.Exit)
+func (s *snapshot) restarts() map[string]kubernetes.Exit {
+	restarts := make(map[string]kubernetes.Exit)
 	for app, pods := range s.replicas {
 		if slices.ContainsFunc(pods, loops) {
 			continue
 		}
 		for _, pod := range pods {
-			for _, e := range podinfo.Exits(pod) {
+			for _, e := range kubernetes.Exits(pod) {
 				// A container without a readiness probe is ready whenever it runs, also between two crashes.
 				keepsExiting := e.Container != inject.ContainerName && e.Restarts > 1
 				isInDoubt := keepsExiting || !isReady(pod)
-				if podinfo.Active(pod) && e.IsRecent(s.Now()) && isInDoubt {
+				if kubernetes.PodActive(pod) && e.IsRecent(s.Now()) && isInDoubt {
 					restarts[app] = e
 				}
 			}
@@ -58,17 +58,17 @@ func (s *snapshot) restarts() map[string]podinfo.Exit {
 }
 
 func loops(pod *corev1.Pod) bool {
-	return podinfo.Active(pod) && slices.ContainsFunc(podinfo.Exits(pod), func(e podinfo.Exit) bool { return e.Loops })
+	return kubernetes.PodActive(pod) && slices.ContainsFunc(kubernetes.Exits(pod), func(e kubernetes.Exit) bool { return e.Loops })
 }
 
 // awaitedExit returns the exit of a container without which the sidecar cannot become ready: an init container, or an
 // app whose port it waits for.
-func (s *snapshot) awaitedExit(pod *corev1.Pod) (podinfo.Exit, bool) {
-	e, found := podinfo.AppExit(pod, s.Now())
+func (s *snapshot) awaitedExit(pod *corev1.Pod) (kubernetes.Exit, bool) {
+	e, found := kubernetes.AppExit(pod, s.Now())
 	isAwaited := e.Init || pod.Annotations[inject.Prefix+"app-port"] != ""
 	return e, found && isAwaited
 }
 
-func readLog(e podinfo.Exit) string {
+func readLog(e kubernetes.Exit) string {
 	return "read the reason in its log: kubectl " + strings.Join(e.LogArguments(), " ")
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -46,7 +45,7 @@ func storageRisks(c *resource.Component, workloads []trial.Workload) []Finding {
 			continue
 		}
 		loaded = true
-		if risk, found := podstorage.Check(c, nil, podinfo.SidecarMounts(w.Pod, w.ClaimTemplates, w.Replicated)); found {
+		if risk, found := podstorage.Check(c, nil, kubernetes.SidecarMounts(w.Pod, w.ClaimTemplates, w.Replicated)); found {
 			apps[risk] = append(apps[risk], cmp.Or(id, w.Name))
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -79,7 +78,7 @@ func (s *snapshot) installed() (all []installed) {
 // podsOf returns the pods of a service that have not ended.
 func (s *snapshot) podsOf(service string) (pods []*corev1.Pod) {
 	for i := range s.pods {
-		if pod := &s.pods[i]; pod.Namespace == s.namespace && pod.Labels["app"] == service && podinfo.Active(pod) {
+		if pod := &s.pods[i]; pod.Namespace == s.namespace && pod.Labels["app"] == service && kubernetes.PodActive(pod) {
 			pods = append(pods, pod)
 		}
 	}
@@ -120,7 +119,7 @@ func checkSidecarSizes(_ context.Context, s *snapshot) ([]Finding, error) {
 	var apps []string
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if c := containerOf(pod, inject.ContainerName); c != nil && podinfo.Active(pod) && c.Resources.Requests.Memory().IsZero() {
+		if c := containerOf(pod, inject.ContainerName); c != nil && kubernetes.PodActive(pod) && c.Resources.Requests.Memory().IsZero() {
 			apps = append(apps, pod.Namespace+"/"+inject.AppID(pod.Annotations))
 		}
 	}

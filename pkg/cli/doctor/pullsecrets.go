@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/resource/inject/injectorenv"
@@ -94,7 +94,7 @@ func (s *snapshot) pullSecretUsers(ctx context.Context) (map[types.NamespacedNam
 	}
 	for i := range s.pods {
 		switch pod := &s.pods[i]; {
-		case !podinfo.Active(pod):
+		case !kubernetes.PodActive(pod):
 		case inject.Enabled(pod.Annotations):
 			add(appLabel(pod), pod.Namespace, pod.Spec.ImagePullSecrets)
 		case pod.Namespace == s.namespace && controlPlane.Matches(labels.Set(pod.Labels)):

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -19,7 +19,7 @@ func isReplica(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	isOfJob := owner != nil && owner.Kind == "Job"
 	runsOnce := pod.Spec.RestartPolicy == corev1.RestartPolicyNever || pod.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
-	return (inject.Enabled(pod.Annotations) || inject.HasSidecar(pod)) && !isOfJob && !runsOnce && !podinfo.Ended(pod)
+	return (inject.Enabled(pod.Annotations) || inject.HasSidecar(pod)) && !isOfJob && !runsOnce && !kubernetes.PodEnded(pod)
 }
 
 // isReady reports whether Kubernetes sends requests to a pod. On a lost node, only the condition changes, and not the
@@ -29,7 +29,7 @@ func isReady(pod *corev1.Pod) bool {
 	isUnready := slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue
 	})
-	return podinfo.Active(pod) && pod.Status.Phase == corev1.PodRunning && !hasUnreadyContainer && !isUnready
+	return kubernetes.PodActive(pod) && pod.Status.Phase == corev1.PodRunning && !hasUnreadyContainer && !isUnready
 }
 
 func countReady(pods []*corev1.Pod) (n int) {

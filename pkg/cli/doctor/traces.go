@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -30,7 +30,7 @@ func (s *snapshot) lostTraces(c *resource.Configuration) (found []Finding) {
 		for i := range s.pods {
 			pod := &s.pods[i]
 			usesIt := inject.Enabled(pod.Annotations) && pod.Namespace == c.Namespace() && pod.Annotations[inject.Prefix+"config"] == c.Name()
-			if !usesIt || !podinfo.Active(pod) || pod.Spec.HostNetwork || declaresPort(pod, server.Port()) {
+			if !usesIt || !kubernetes.PodActive(pod) || pod.Spec.HostNetwork || declaresPort(pod, server.Port()) {
 				continue
 			}
 			apps = append(apps, cmp.Or(inject.AppID(pod.Annotations), pod.Name))

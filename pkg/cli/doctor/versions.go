@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -52,7 +51,7 @@ func (s *snapshot) oldSidecars(current string) []Finding {
 			continue
 		}
 		tag := imagetag.InReference(sidecar.Image)
-		if tag != current && podinfo.Active(pod) && pod.Annotations[inject.Prefix+"sidecar-image"] == "" {
+		if tag != current && kubernetes.PodActive(pod) && pod.Annotations[inject.Prefix+"sidecar-image"] == "" {
 			pods[tag] = append(pods[tag], pod)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -36,7 +35,7 @@ func (s *snapshot) wrongPorts() []Finding {
 	for i := range s.pods {
 		pod := &s.pods[i]
 		port, err := strconv.ParseInt(pod.Annotations[inject.Prefix+"app-port"], 10, 32)
-		if err != nil || !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) || sidecarReady(pod) || s.isStarting(pod) {
+		if err != nil || !inject.Enabled(pod.Annotations) || !kubernetes.PodActive(pod) || sidecarReady(pod) || s.isStarting(pod) {
 			continue
 		}
 		if _, hasExited := s.awaitedExit(pod); hasExited {

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -38,8 +38,8 @@ func (c *ControlPlane) rootWarnings(ctx context.Context, o InstallOptions) []str
 		roots[authority.AnchorsKey] = []byte(given)
 	}
 	others := slices.DeleteFunc(pods.Items, func(pod corev1.Pod) bool {
-		anchors := podinfo.Anchors(&pod)
-		return !podinfo.Active(&pod) || len(anchors) == 0 || installation.SharesRoot(roots, anchors)
+		anchors := kubernetes.SidecarAnchors(&pod)
+		return !kubernetes.PodActive(&pod) || len(anchors) == 0 || installation.SharesRoot(roots, anchors)
 	})
 	if len(others) == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/manifest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -63,7 +63,7 @@ func workloadOf(o *manifest.Object) (workload, bool) {
 		return workload{}, false
 	}
 	replicated := controller.Spec.Replicas > 1 || o.Kind() == "DaemonSet"
-	return workload{namespace: pod.Namespace, pod: podinfo.SidecarMounts(pod, controller.Spec.VolumeClaimTemplates, replicated)}, true
+	return workload{namespace: pod.Namespace, pod: kubernetes.SidecarMounts(pod, controller.Spec.VolumeClaimTemplates, replicated)}, true
 }
 
 // forCluster reports whether a resource is meant for a cluster, and not for this machine. Its namespace is no sign of

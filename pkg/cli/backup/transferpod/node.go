@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 )
 
 // followClaims puts the pod on the node where the running app has mounted one of its claims. Most volumes attach to one
@@ -26,7 +25,7 @@ func (s *Site) followClaims(ctx context.Context, pod *corev1.Pod) error {
 	for i := range pods.Items {
 		other := &pods.Items[i]
 		app, isApp := kubernetes.AppOf(other)
-		runsApp := isApp && app.ID == s.AppID && other.Spec.NodeName != "" && !podinfo.Ended(other)
+		runsApp := isApp && app.ID == s.AppID && other.Spec.NodeName != "" && !kubernetes.PodEnded(other)
 		if runsApp && slices.ContainsFunc(claimsOf(other), func(claim string) bool { return slices.Contains(claims, claim) }) {
 			pod.Spec.NodeName = other.Spec.NodeName
 			break

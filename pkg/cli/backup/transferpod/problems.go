@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
@@ -107,7 +106,7 @@ func (s *Site) whyEnded(ctx context.Context, pod *corev1.Pod) error {
 	if pod == nil || pod.DeletionTimestamp != nil {
 		return fmt.Errorf("the pod of the Job %s was deleted, as happens if its node is drained or this command pauses for %s; run the command again", s.job.Name, lease)
 	}
-	if !podinfo.Ended(pod) && sidecarStatus(pod).State.Terminated == nil {
+	if !kubernetes.PodEnded(pod) && sidecarStatus(pod).State.Terminated == nil {
 		return nil
 	}
 	problem, found := s.cluster.SidecarProblem(ctx, pod)

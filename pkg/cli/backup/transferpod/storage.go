@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/podstorage"
 )
@@ -39,7 +38,7 @@ func (s *Site) readComponents(ctx context.Context) error {
 func (s *Site) checkStorage() error {
 	spec := s.workload.Pod.Spec
 	pinned := spec.NodeName != "" || spec.NodeSelector[corev1.LabelHostname] != ""
-	single := podinfo.SidecarMounts(s.workload.Pod, s.workload.ClaimTemplates, false)
+	single := kubernetes.SidecarMounts(s.workload.Pod, s.workload.ClaimTemplates, false)
 	for i, m := range single.Mounts {
 		if m.Volume == podstorage.OnNode && pinned {
 			single.Mounts[i].Volume = podstorage.Persistent

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -110,7 +109,7 @@ func (s *writerSearch) addPods(ctx context.Context) error {
 		owner := metav1.GetControllerOf(pod)
 		waitForEnd := "wait --for=delete --timeout=5m pod/" + pod.Name
 		switch {
-		case !isApp || podinfo.Ended(pod) || !s.appWrites(app.ID):
+		case !isApp || kubernetes.PodEnded(pod) || !s.appWrites(app.ID):
 		case app.Ending():
 			s.add("the terminating pod "+pod.Name, waitForEnd)
 		case owner != nil: // the owner would replace a deleted pod

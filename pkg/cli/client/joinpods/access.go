@@ -10,7 +10,6 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 )
 
@@ -79,7 +78,7 @@ func (a access) apiToken(ctx context.Context, pod *corev1.Pod, given string) (st
 
 // token returns the value of a variable of a pod's sidecar, which may be in a Secret.
 func (a access) token(ctx context.Context, pod *corev1.Pod, name string) (string, error) {
-	token, err := podinfo.SidecarVariable(pod, name).Read(ctx, a.core().Secrets(a.namespace))
+	token, err := kubernetes.SidecarVariable(pod, name).Read(ctx, a.core().Secrets(a.namespace))
 	if err != nil {
 		return "", fmt.Errorf("read %s of the pod %s: %w", name, pod.Name, a.failed(err, getSecrets))
 	}

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
@@ -130,7 +130,7 @@ func isHolder(pod corev1.Pod) bool { return pod.Labels[joinapi.HolderLabel] != "
 
 // isDeployed reports whether a pod has the app itself, and is meant to run.
 func isDeployed(pod corev1.Pod) bool {
-	return !isHolder(pod) && podinfo.Active(&pod)
+	return !isHolder(pod) && kubernetes.PodActive(&pod)
 }
 
 // sidecarState returns the state of the sidecar's container, which may be an init container.

@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -211,7 +210,7 @@ func (t *Target) refusal(pod *corev1.Pod) error {
 	switch config, _ := inject.Read(pod.Annotations); {
 	case config.UnixDomainSocketPath != "":
 		return fmt.Errorf("the sidecar of the pod %s listens on a unix socket, which a port forward cannot reach; remove the annotation %sunix-domain-socket-path", pod.Name, inject.Prefix)
-	case podinfo.SidecarVariable(pod, joinapi.Variable).Value != "":
+	case kubernetes.SidecarVariable(pod, joinapi.Variable).Value != "":
 		return nil
 	case isHolder(*pod):
 		return fmt.Errorf(`the control plane has not given the pod %s a sidecar for joining. It is too old, or its injector does not work: ask the cluster's admin for "dapr upgrade -k" or "dapr doctor -k"`, pod.Name)

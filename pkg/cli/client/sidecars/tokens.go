@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
 
@@ -15,7 +15,7 @@ type PodTokens struct{ reads sync.Map }
 func (p *PodTokens) read(ctx context.Context, s Sidecar) (string, error) {
 	type source struct {
 		namespace string
-		variable  podinfo.Variable
+		variable  kubernetes.ContainerVariable
 	}
 	read, _ := p.reads.LoadOrStore(source{s.Namespace, s.Pod.APIToken()}, sync.OnceValues(func() (string, error) {
 		return s.Pod.APIToken().Read(ctx, s.finder.Cluster.Clientset.CoreV1().Secrets(s.Namespace))

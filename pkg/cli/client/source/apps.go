@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -43,7 +42,7 @@ type Replica struct {
 	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
 	PodUnready bool
 	// Exit is that of the app's container in a pod, while it is down or has just restarted. Otherwise it is zero.
-	Exit podinfo.Exit `json:"-"`
+	Exit kubernetes.Exit `json:"-"`
 	// OfRunFile means that "dapr run -f" has started it.
 	OfRunFile bool
 	// OnlyAPI means that nothing but its HTTP API can be reached, so that it has no metrics.

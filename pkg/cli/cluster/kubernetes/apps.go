@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
@@ -30,8 +29,8 @@ type App struct {
 	Port    string
 	Created time.Time
 
-	apiToken podinfo.Variable
-	exit     podinfo.Exit
+	apiToken ContainerVariable
+	exit     Exit
 
 	ended, succeeded, running, ending, ready, hasScheduler, joinable bool
 	metricsPort                                                      string
@@ -56,10 +55,10 @@ func (a App) Ended() bool { return a.ended }
 func (a App) Succeeded() bool { return a.succeeded }
 
 // Exit is that of an app's container which is down or has just restarted, unless the sidecar is down too. Otherwise it is zero.
-func (a App) Exit() podinfo.Exit { return a.exit }
+func (a App) Exit() Exit { return a.exit }
 
 // APIToken says where the sidecar gets its API token. It is zero if the sidecar demands none.
-func (a App) APIToken() podinfo.Variable { return a.apiToken }
+func (a App) APIToken() ContainerVariable { return a.apiToken }
 
 // Ready reports whether the sidecar's container is ready.
 func (a App) Ready() bool { return a.ready }
@@ -116,14 +115,14 @@ func AppOf(pod *corev1.Pod) (App, bool) {
 	}
 	args := slices.Concat(container.Command, container.Args)
 	_, runs := sidecarID(pod)
-	exit, _ := podinfo.AppExit(pod, time.Now())
+	exit, _ := AppExit(pod, time.Now())
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
-		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: podinfo.Ended(pod),
+		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: PodEnded(pod),
 		running: pod.Status.Phase == corev1.PodRunning, ending: pod.DeletionTimestamp != nil, metricsPort: argument(args, "--metrics-port"),
 		succeeded:    pod.Status.Phase == corev1.PodSucceeded,
 		exit:         exit,
-		apiToken:     podinfo.SidecarVariable(pod, "DAPR_API_TOKEN"),
+		apiToken:     SidecarVariable(pod, "DAPR_API_TOKEN"),
 		hasScheduler: strings.TrimSpace(argument(args, "--scheduler-host-address")) != "",
 		joinable:     runs && slices.ContainsFunc(container.Env, func(v corev1.EnvVar) bool { return v.Name == joinapi.Variable }),
 		ready: slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {

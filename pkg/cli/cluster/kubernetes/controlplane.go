@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	build "github.com/hyperdapr/dapr/pkg/system/version"
 )
@@ -48,7 +47,7 @@ func (c *Client) ControlPlane(ctx context.Context) ([]Service, error) {
 	var all []Service
 	for i := range pods.Items {
 		pod := &pods.Items[i]
-		if !podinfo.Active(pod) {
+		if !PodActive(pod) {
 			continue // its replacement counts
 		}
 		at := slices.IndexFunc(all, func(s Service) bool { return s.Name == pod.Labels["app"] && s.Namespace == pod.Namespace })

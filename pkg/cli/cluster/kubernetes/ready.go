@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -161,7 +160,7 @@ func (c *Client) waitFor(ctx context.Context, namespace string, w Workload, unfi
 func (c *Client) hasEndingPods(ctx context.Context, namespace string, w Workload) bool {
 	pods, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(w.selector)})
 	return err == nil && slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool {
-		return pod.DeletionTimestamp != nil && !podinfo.Ended(&pod) && time.Now().Before(pod.DeletionTimestamp.Time)
+		return pod.DeletionTimestamp != nil && !PodEnded(&pod) && time.Now().Before(pod.DeletionTimestamp.Time)
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 )
 
 // IsService reports whether a name identifies a service of the control plane, as
@@ -31,7 +30,7 @@ func (c *Client) ServiceLogs(ctx context.Context, service, pod string, out io.Wr
 	if err != nil {
 		return err
 	}
-	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return podinfo.Ended(&p) || pod != "" && p.Name != pod })
+	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return PodEnded(&p) || pod != "" && p.Name != pod })
 	switch {
 	case len(pods) == 0 && pod != "":
 		return fmt.Errorf("the service %s has no pod %q; leave out --pod-name to see all its pods", service, pod)

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
@@ -64,7 +63,7 @@ func NewTrustCheck(m MTLS, current, next authority.Bundle, now time.Time) (*Trus
 // without a sidecar.
 func (t *TrustCheck) Trusts(pod *corev1.Pod) bool {
 	container := sidecar(pod)
-	if container == nil || !podinfo.Active(pod) {
+	if container == nil || !PodActive(pod) {
 		return true
 	}
 	at := slices.IndexFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == "DAPR_TRUST_ANCHORS" })

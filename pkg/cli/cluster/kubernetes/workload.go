@@ -11,8 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
-
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 )
 
 // Orphan deletes a StatefulSet but keeps its pods, for a new StatefulSet of the same
@@ -114,7 +112,7 @@ func (c *Client) SidecarImages(ctx context.Context) (map[string]int, error) {
 	}
 	images := make(map[string]int)
 	for i := range pods.Items {
-		if container := sidecar(&pods.Items[i]); container != nil && !podinfo.Ended(&pods.Items[i]) {
+		if container := sidecar(&pods.Items[i]); container != nil && !PodEnded(&pods.Items[i]) {
 			images[container.Image]++
 		}
 	}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -117,7 +116,7 @@ func (c cluster) peers(ctx context.Context, r record) (all []peer, _ error) {
 
 func createdWithFirstRoot(pod *corev1.Pod, anchors []byte) bool {
 	root, _ := pem.Decode(anchors)
-	return root != nil && bytes.Contains(podinfo.Anchors(pod), pem.EncodeToMemory(root))
+	return root != nil && bytes.Contains(kubernetes.SidecarAnchors(pod), pem.EncodeToMemory(root))
 }
 
 // A portFinder returns the TLS port of a container, or 0 if the container is no peer.
@@ -146,7 +145,7 @@ func internalPort(c *corev1.Container) int {
 
 // peerIn returns the running container with such a port. One that starts later gets the current certificates.
 func (c cluster) peerIn(pod *corev1.Pod, portOf portFinder) (peer, bool) {
-	if podinfo.Ended(pod) {
+	if kubernetes.PodEnded(pod) {
 		return peer{}, false
 	}
 	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)

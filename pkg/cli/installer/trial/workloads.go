@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -130,7 +129,7 @@ func (w Workload) podsAmong(pods []corev1.Pod) (own []*corev1.Pod) {
 	}
 	for i := range pods {
 		pod := &pods[i]
-		if !podinfo.Ended(pod) && selector.Matches(labels.Set(pod.Labels)) {
+		if !kubernetes.PodEnded(pod) && selector.Matches(labels.Set(pod.Labels)) {
 			own = append(own, pod)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
@@ -84,13 +84,13 @@ type App struct {
 func (a App) Loops() bool { return a.Health.Label == crashLoop }
 
 // exit returns that of the app's container in one of its pods, or zero.
-func (a App) exit() podinfo.Exit {
+func (a App) exit() kubernetes.Exit {
 	for _, s := range a.Sidecars {
 		if s.Exit.Container != "" {
 			return s.Exit
 		}
 	}
-	return podinfo.Exit{}
+	return kubernetes.Exit{}
 }
 
 // isStarting reports whether the app is still within the time that a start may take. Its health alone does not say

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
@@ -36,7 +36,7 @@ type Item struct {
 	// Callee is the app whose log explains failing calls. It is "" if they reach no app of the namespace.
 	Callee string
 	// exit is that of the container whose log explains the item, or zero.
-	exit podinfo.Exit
+	exit kubernetes.Exit
 }
 
 // Place is where the details are: a view of the dashboard, and its query as pairs of name and value.

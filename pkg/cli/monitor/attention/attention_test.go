@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
@@ -272,7 +271,7 @@ func TestACrashingPodLeadsToTheLogOfItsApp(t *testing.T) {
 	report := &symptom.Report{Symptoms: []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.AppDown}}}}
 	replicas := shop(new(symptom.Report), report).App
 	replicas.Sidecars[1].PodUnready = true
-	replicas.Sidecars[1].Exit = podinfo.Exit{Namespace: "north", Pod: "shop-2", Container: "app"}
+	replicas.Sidecars[1].Exit = kubernetes.Exit{Namespace: "north", Pod: "shop-2", Container: "app"}
 	items, _ := System{Rows: []App{NewApp(replicas, time.Now())}}.Items()
 	require.Len(t, items, 2)
 	src := cluster

@@ -1,4 +1,4 @@
-package podinfo
+package kubernetes
 
 import (
 	"slices"
@@ -6,8 +6,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Anchors returns the root certificates with which a pod's sidecar starts, in PEM, or nil.
-func Anchors(pod *corev1.Pod) []byte {
+// SidecarAnchors returns the root certificates with which a pod's sidecar starts, in PEM, or nil.
+func SidecarAnchors(pod *corev1.Pod) []byte {
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		for _, variable := range container.Env {
 			if variable.Name == "DAPR_TRUST_ANCHORS" {
