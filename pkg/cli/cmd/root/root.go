@@ -33,7 +33,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/reset"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/resources"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/restart"
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/root/completion"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/run"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/scheduler"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/state"
@@ -163,7 +162,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		versionCmd,
 		buildinfo.NewCmdBuildInfo(f),
 	)
-	cmd.AddCommand(completion.NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
+	cmd.AddCommand(NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
 	addSidecarsFlag(cmd)
 	addCommonForms(cmd, f)
 	return cmd

@@ -1,11 +1,12 @@
-// Package completion implements "dapr completion".
-package completion
+package root
 
 import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 )
+
+// This file implements "dapr completion".
 
 // NewCmdCompletion returns the command "dapr completion", with a subcommand for
 // each shell.
