@@ -46,7 +46,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/uninstall"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/upgrade"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/version"
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/version/buildinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/workflow"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
@@ -160,7 +159,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		scheduler.NewCmdScheduler(f),
 		uninstall.NewCmdUninstall(f),
 		versionCmd,
-		buildinfo.NewCmdBuildInfo(f),
+		version.NewCmdBuildInfo(f),
 	)
 	cmd.AddCommand(NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
 	addSidecarsFlag(cmd)

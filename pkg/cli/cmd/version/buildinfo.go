@@ -1,5 +1,4 @@
-// Package buildinfo implements "dapr build-info".
-package buildinfo
+package version
 
 import (
 	"cmp"
@@ -14,6 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
+
+// This file implements "dapr build-info".
 
 type buildInfoOptions struct {
 	*cmdutil.Factory
