@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 )
@@ -55,7 +54,7 @@ fails, an earlier file stays as it is. "dapr doctor -k" says when the file is ou
 			if err := cmdutil.CheckTimeout(opts.timeout); err != nil {
 				return err
 			}
-			if err := transferio.CheckOutput(f.IOStreams, opts.path); err != nil {
+			if err := cmdutil.CheckOutputFile(f.IOStreams, opts.path); err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(opts.timeout)*time.Second)
@@ -67,7 +66,7 @@ fails, an earlier file stays as it is. "dapr doctor -k" says when the file is ou
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Back up a Kubernetes cluster (required)")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "Namespace of the control plane (default: found automatically)")
 	flags.IntVar(&opts.timeout, "timeout", 1800, "Timeout of the backup in seconds")
-	transferio.OutputFlag(cmd, &opts.path)
+	cmdutil.OutputFileFlag(cmd, &opts.path)
 	cmdutil.ClusterFlags(cmd, f)
 	return cmd
 }
@@ -95,7 +94,7 @@ func (opts *options) run(ctx context.Context) error {
 		return err
 	}
 	var jobs int
-	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
+	err = cmdutil.WriteOutput(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
 		jobs, err = opts.save(ctx, cluster, header, w)
 		return err
 	})
@@ -111,7 +110,7 @@ func (opts *options) run(ctx context.Context) error {
 
 // save writes the backup, and copies the former file if this one must not replace it.
 func (opts *options) save(ctx context.Context, cluster clusterbackup.Cluster, h *clusterbackup.Header, w io.Writer) (jobs int, err error) {
-	if opts.path == transferio.Standard {
+	if opts.path == cmdutil.StandardStream {
 		return cluster.Save(ctx, h, w)
 	}
 	var compressed bytes.Buffer
@@ -138,7 +137,7 @@ func (opts *options) report(h *clusterbackup.Header, jobs int, missing []string)
 	for _, reference := range missing {
 		opts.say(cmdutil.Warning, "The chart's values name the %s, which does not exist", reference)
 	}
-	if opts.path == transferio.Standard {
+	if opts.path == cmdutil.StandardStream {
 		opts.say(cmdutil.Warning, "The output holds private keys. Encrypt it, and keep it outside the cluster")
 	} else {
 		opts.say(cmdutil.Warning, "%s holds private keys, so only its owner can read it. Encrypt it, and keep it outside the cluster", opts.path)

@@ -10,7 +10,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 )
@@ -24,7 +23,7 @@ func (opts *initOptions) checkRestore() error {
 		return nil
 	case !opts.kubernetes || o.dev:
 		return cmdutil.FlagErrorf("--from-backup needs --kubernetes, and does not work with --dev")
-	case o.backup == "", o.backup == transferio.Standard && opts.IOStreams.IsStdinTTY():
+	case o.backup == "", o.backup == cmdutil.StandardStream && opts.IOStreams.IsStdinTTY():
 		return cmdutil.FlagErrorf("--from-backup must name a file, or be - with standard input redirected")
 	}
 	return nil
@@ -64,7 +63,7 @@ func restoreRun(ctx context.Context, opts *initOptions) error {
 }
 
 func (opts *initOptions) readBackup() (*clusterbackup.File, error) {
-	if opts.cluster.backup == transferio.Standard {
+	if opts.cluster.backup == cmdutil.StandardStream {
 		return clusterbackup.Read(opts.IOStreams.In)
 	}
 	file, err := os.Open(opts.cluster.backup)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -34,11 +33,11 @@ which deletes that. --dry-run only checks, and also works while the app runs.
   dapr state export -a shop -o - | dapr state import -a shop -f - --kubernetes`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return transferio.Read(opts.IOStreams, opts.path, func(in io.Reader) error { return opts.importFrom(cmd, in) })
+			return cmdutil.ReadInput(opts.IOStreams, opts.path, func(in io.Reader) error { return opts.importFrom(cmd, in) })
 		},
 	}
 	opts.addFlags(cmd)
-	transferio.InputFlag(cmd, &opts.path)
+	cmdutil.InputFileFlag(cmd, &opts.path)
 	flags := cmd.Flags()
 	o := &opts.importing
 	flags.StringToStringVar(&o.Rename, "rename-store", nil, "`OLD=NEW` imports the store OLD of the file into the store NEW; repeatable")
@@ -66,10 +65,10 @@ func (opts *transferOptions) importFrom(cmd *cobra.Command, in io.Reader) error 
 	}
 	o := opts.importing
 	o.Options = common
-	stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
+	stop := cmdutil.ShowProgress(opts.Factory, o.Progress.String)
 	o.Confirm = func(ctx context.Context, loss string) error {
 		stop()
-		defer func() { stop = transferio.ShowProgress(opts.Factory, o.Progress.String) }()
+		defer func() { stop = cmdutil.ShowProgress(opts.Factory, o.Progress.String) }()
 		return opts.confirm(ctx, loss)
 	}
 	result, err := appstate.Import(cmd.Context(), site, in, o)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
@@ -201,7 +200,7 @@ func (opts *reencryptOptions) checkUnchanged(ctx context.Context, before keyusag
 // rewrite re-encrypts one store, and shows the progress.
 func (opts *reencryptOptions) rewrite(ctx context.Context, client sidecarapi.Client, store keyusage.Store) (totals keyusage.Totals, err error) {
 	var read, rewritten atomic.Int64
-	stop := transferio.ShowProgress(opts.Factory, func() string {
+	stop := cmdutil.ShowProgress(opts.Factory, func() string {
 		return fmt.Sprintf("Re-encrypting %s: %s read, %d rewritten", store.Name, quantity.Count(int(read.Load()), "row"), rewritten.Load())
 	})
 	defer stop()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -36,14 +35,14 @@ store. That works on SQLite, PostgreSQL and MySQL.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return opts.export(cmd) },
 	}
 	opts.addFlags(cmd)
-	transferio.OutputFlag(cmd, &opts.path)
+	cmdutil.OutputFileFlag(cmd, &opts.path)
 	cmd.Flags().BoolVar(&opts.live, "live", false, "Export a snapshot while the app runs (SQLite, PostgreSQL and MySQL)")
 	cmdutil.CommandLineOnly(cmd.Flags(), "live") // DAPR_LIVE would let a move leave the last writes behind
 	return cmd
 }
 
 func (opts *transferOptions) export(cmd *cobra.Command) error {
-	if err := transferio.CheckOutput(opts.IOStreams, opts.path); err != nil {
+	if err := cmdutil.CheckOutputFile(opts.IOStreams, opts.path); err != nil {
 		return err
 	}
 	site, o, err := opts.site(cmd)
@@ -61,12 +60,12 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 		}
 	}
 	export := appstate.ExportOptions{Options: o, Live: opts.live}
-	if opts.path != transferio.Standard {
+	if opts.path != cmdutil.StandardStream {
 		export.Replaces = opts.path
 	}
 	var summary appstate.Summary
-	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
-		stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
+	err = cmdutil.WriteOutput(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
+		stop := cmdutil.ShowProgress(opts.Factory, o.Progress.String)
 		defer stop()
 		summary, err = appstate.Export(cmd.Context(), site, w, opts.Now(), export)
 		return err
@@ -75,7 +74,7 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 		return fmt.Errorf("the export has failed: %w", err)
 	}
 	opts.describe(summary)
-	if opts.path == transferio.Standard {
+	if opts.path == cmdutil.StandardStream {
 		opts.printer(cmdutil.Success)("Exported the state of the app %s", o.AppID)
 	} else {
 		opts.Status.Success("Exported the state of the app %s to %s", o.AppID, opts.path)

@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/retrieval"
 	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/transferio"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -34,27 +33,27 @@ An export is not a snapshot: it may miss what the app writes meanwhile.`, what),
   dapr %[1]s export --kubernetes --app-id shop --output-file - | gzip > %[1]s.jsonl.gz`, opts.kind),
 		Args: cmdutil.ArgsAsInUse(0, most),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := transferio.CheckOutput(opts.IOStreams, path); err != nil {
+			if err := cmdutil.CheckOutputFile(opts.IOStreams, path); err != nil {
 				return err
 			}
 			return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.export(cmd.Context(), store, args, path) })
 		},
 	}
-	transferio.OutputFlag(cmd, &path)
+	cmdutil.OutputFileFlag(cmd, &path)
 	return cmd
 }
 
 func (opts *options) export(ctx context.Context, store stores.Store, only []string, path string) error {
 	opts.note(cmdutil.Pending, "Exporting the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
 	counts, err := opts.withProgress("Exporting", func(progress *retrieval.Progress) error {
-		return transferio.Write(opts.IOStreams, path, func(w io.Writer) error { return retrieval.Export(ctx, store, only, w, progress) })
+		return cmdutil.WriteOutput(opts.IOStreams, path, func(w io.Writer) error { return retrieval.Export(ctx, store, only, w, progress) })
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("the export has failed: %w", err)
 	case counts.Rejected > 0:
 		return fmt.Errorf("exported %s, but not the %d that the store cannot list: repair or remove those", opts.items(counts.Done), counts.Rejected)
-	case path == transferio.Standard:
+	case path == cmdutil.StandardStream:
 		opts.note(cmdutil.Success, "Exported %s", opts.items(counts.Done))
 	default:
 		opts.Status.Success("Exported %s to %s", opts.items(counts.Done), path)
@@ -82,7 +81,7 @@ the command names it, imports the others, and fails.`, opts.words.Item, opts.kin
 				return cmdutil.FlagErrorf("pass both --index and --id-field for your own JSON lines, or neither for an export")
 			}
 			ctx := cmd.Context()
-			return transferio.Read(opts.IOStreams, path, func(in io.Reader) error {
+			return cmdutil.ReadInput(opts.IOStreams, path, func(in io.Reader) error {
 				if lines.Index != "" {
 					return opts.withStore(ctx, func(store stores.Store) error {
 						return opts.importInto(store, func(p *retrieval.Progress) error { return retrieval.ImportLines(ctx, store, in, lines, overwrite, p) })
@@ -98,7 +97,7 @@ the command names it, imports the others, and fails.`, opts.words.Item, opts.kin
 			})
 		},
 	}
-	transferio.InputFlag(cmd, &path)
+	cmdutil.InputFileFlag(cmd, &path)
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, fmt.Sprintf("Replace the %ss that exist", opts.words.Item))
 	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
@@ -151,7 +150,7 @@ func (opts *options) items(n int64) string { return quantity.Count(int(n), opts.
 // withProgress prints the counts of a transfer while it runs, also when it stands still, and returns the final ones.
 func (opts *options) withProgress(verb string, run func(*retrieval.Progress) error) (retrieval.Counts, error) {
 	progress := &retrieval.Progress{Warn: func(format string, args ...any) { opts.note(cmdutil.Warning, format, args...) }}
-	stop := transferio.ShowProgress(opts.Factory, func() string { return verb + ": " + opts.describe(progress.Counts()) })
+	stop := cmdutil.ShowProgress(opts.Factory, func() string { return verb + ": " + opts.describe(progress.Counts()) })
 	defer stop()
 	err := run(progress)
 	return progress.Counts(), err

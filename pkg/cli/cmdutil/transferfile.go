@@ -1,5 +1,4 @@
-// Package transferio opens the files of the export and import commands, and prints the progress of a long transfer.
-package transferio
+package cmdutil
 
 import (
 	"errors"
@@ -12,41 +11,42 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
-// Standard is the path that stands for standard input or standard output.
-const Standard = "-"
+// This file opens the files of the export and import commands, and prints the progress of a long transfer.
+
+// StandardStream is the path that stands for standard input or standard output.
+const StandardStream = "-"
 
 // progressInterval is the time between two lines of progress.
 const progressInterval = 2 * time.Second
 
-// OutputFlag defines the required flag --output-file.
-func OutputFlag(cmd *cobra.Command, path *string) {
+// OutputFileFlag defines the required flag --output-file.
+func OutputFileFlag(cmd *cobra.Command, path *string) {
 	cmd.Flags().StringVarP(path, "output-file", "o", "", "File to write, or - for standard output (required)")
 	_ = cmd.MarkFlagRequired("output-file") // fails only for an undefined flag
 }
 
-// InputFlag defines the required flag --input-file.
-func InputFlag(cmd *cobra.Command, path *string) {
+// InputFileFlag defines the required flag --input-file.
+func InputFileFlag(cmd *cobra.Command, path *string) {
 	cmd.Flags().StringVarP(path, "input-file", "f", "", "File to read, or - for standard input (required)")
 	_ = cmd.MarkFlagRequired("input-file") // fails only for an undefined flag
 }
 
-// CheckOutput rejects an --output-file that is empty or a terminal.
-func CheckOutput(streams *iostreams.IOStreams, path string) error {
-	if path == "" || path == Standard && streams.IsStdoutTTY() {
-		return cmdutil.FlagErrorf("--output-file must name a file, or be - with standard output redirected")
+// CheckOutputFile rejects an --output-file that is empty or a terminal.
+func CheckOutputFile(streams *iostreams.IOStreams, path string) error {
+	if path == "" || path == StandardStream && streams.IsStdoutTTY() {
+		return FlagErrorf("--output-file must name a file, or be - with standard output redirected")
 	}
 	return nil
 }
 
-// Write calls fill with the --output-file. It replaces a regular file only after fill has succeeded, and only the user
+// WriteOutput calls fill with the --output-file. It replaces a regular file only after fill has succeeded, and only the user
 // can read the new file.
-func Write(streams *iostreams.IOStreams, path string, fill func(io.Writer) error) error {
-	if path == Standard {
+func WriteOutput(streams *iostreams.IOStreams, path string, fill func(io.Writer) error) error {
+	if path == StandardStream {
 		return fill(streams.Out)
 	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // a pipe or a device must stay one
@@ -65,11 +65,11 @@ func Write(streams *iostreams.IOStreams, path string, fill func(io.Writer) error
 	return atomicfile.WriteStream(path, fill, 0o600)
 }
 
-// Read calls use with the --input-file.
-func Read(streams *iostreams.IOStreams, path string, use func(io.Reader) error) error {
-	if path == Standard {
+// ReadInput calls use with the --input-file.
+func ReadInput(streams *iostreams.IOStreams, path string, use func(io.Reader) error) error {
+	if path == StandardStream {
 		if streams.IsStdinTTY() {
-			return cmdutil.FlagErrorf("--input-file is -, but standard input is a terminal")
+			return FlagErrorf("--input-file is -, but standard input is a terminal")
 		}
 		return use(streams.In)
 	}
@@ -83,7 +83,7 @@ func Read(streams *iostreams.IOStreams, path string, use func(io.Reader) error) 
 
 // ShowProgress prints the result of describe to standard error every two seconds until stop is called, also when the
 // work stands still. It calls describe from another goroutine.
-func ShowProgress(f *cmdutil.Factory, describe func() string) (stop func()) {
+func ShowProgress(f *Factory, describe func() string) (stop func()) {
 	ticker := time.NewTicker(progressInterval)
 	done := make(chan struct{})
 	var printer sync.WaitGroup
@@ -91,7 +91,7 @@ func ShowProgress(f *cmdutil.Factory, describe func() string) (stop func()) {
 		for {
 			select {
 			case <-ticker.C:
-				f.Status.Line(f.IOStreams.ErrOut, cmdutil.Pending, describe())
+				f.Status.Line(f.IOStreams.ErrOut, Pending, describe())
 			case <-done:
 				return
 			}
