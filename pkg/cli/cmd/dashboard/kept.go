@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
@@ -73,7 +73,7 @@ func (opts *options) keptRun(ctx context.Context, src source.Source) (o runner.R
 		return o, err
 	}
 	o = runner.RunOptions{
-		Layout: src.Layout, Watchdog: []string{executable, watchdog.Name}, AppProtocol: "http", LogLevel: "info",
+		Layout: src.Layout, Watchdog: []string{executable, cmdutil.WatchdogCommand}, AppProtocol: "http", LogLevel: "info",
 		Env: append(slices.Clone(src.Env), "NAMESPACE="+src.Namespace),
 	}
 	if o.Daprd, err = install.FindDaprd(ctx, src.Layout, programs); err != nil {

@@ -48,7 +48,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/version"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/workflow"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
@@ -161,7 +160,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		versionCmd,
 		version.NewCmdBuildInfo(f),
 	)
-	cmd.AddCommand(NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
+	cmd.AddCommand(NewCmdCompletion(f), cmdutil.NewCmdWatchdog(f))
 	addSidecarsFlag(cmd)
 	addCommonForms(cmd, f)
 	return cmd

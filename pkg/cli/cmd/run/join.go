@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/joinpods"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
@@ -162,6 +161,6 @@ func (opts *runOptions) joinedApp() (o runner.RunOptions, err error) {
 		return o, err
 	}
 	executable, err := opts.Executable()
-	o.Watchdog = []string{executable, watchdog.Name}
+	o.Watchdog = []string{executable, cmdutil.WatchdogCommand}
 	return o, err
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/digest"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
@@ -383,7 +382,7 @@ func (opts *runOptions) prepare(ctx context.Context) error {
 		return err
 	}
 	opts.run.Layout = l
-	opts.run.Watchdog = []string{executable, watchdog.Name}
+	opts.run.Watchdog = []string{executable, cmdutil.WatchdogCommand}
 	opts.run.Daprd, err = opts.Daprd(ctx, l, opts.Status.Info)
 	return err
 }

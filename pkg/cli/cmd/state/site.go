@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
@@ -132,7 +131,7 @@ func (opts *transferOptions) runOptions(ctx context.Context) (runner.RunOptions,
 	if err != nil {
 		return run, err
 	}
-	run.Watchdog = []string{executable, watchdog.Name}
+	run.Watchdog = []string{executable, cmdutil.WatchdogCommand}
 	run.Daprd, err = opts.Daprd(ctx, run.Layout, opts.printer(cmdutil.Info))
 	return run, err
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
@@ -249,7 +248,7 @@ func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
 	}
 	for i := range apps {
 		app := &apps[i]
-		app.Watchdog = []string{executable, watchdog.Name}
+		app.Watchdog = []string{executable, cmdutil.WatchdogCommand}
 		app.Daprd = daprd
 		app.Inherit(opts.Env)
 	}

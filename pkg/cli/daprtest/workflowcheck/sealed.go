@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
@@ -97,7 +96,7 @@ func (s Sealed) sidecar(ctx context.Context, appID string) (app runner.RunOption
 		return app, err
 	}
 	err = app.Complete()
-	app.Watchdog = []string{executable, watchdog.Name}
+	app.Watchdog = []string{executable, cmdutil.WatchdogCommand}
 	app.Config = "" // the default Configuration may name middleware, which is left out
 	return app, err
 }

@@ -1,25 +1,25 @@
-// Package watchdog implements a hidden command, which "dapr run" starts. It stops the run if "dapr
-// run" is killed. On Windows, it sends an app a stop request.
-package watchdog
+package cmdutil
 
 import (
 	"context"
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 )
 
-// Name is the name of the command.
-const Name = "__watchdog"
+// This file implements a hidden command, which "dapr run" starts. It stops the run if "dapr
+// run" is killed. On Windows, it sends an app a stop request.
+
+// WatchdogCommand is the name of the command.
+const WatchdogCommand = "__watchdog"
 
 // NewCmdWatchdog returns the command.
-func NewCmdWatchdog(f *cmdutil.Factory) *cobra.Command {
+func NewCmdWatchdog(f *Factory) *cobra.Command {
 	return &cobra.Command{
-		Use:    Name,
+		Use:    WatchdogCommand,
 		Hidden: true,
-		Args:   cmdutil.NoArgs,
+		Args:   NoArgs,
 		// This overrides the root command's hook, because a broken configuration file must not matter here.
 		PersistentPreRunE: func(*cobra.Command, []string) error { return nil },
 		RunE: func(cmd *cobra.Command, _ []string) error {
