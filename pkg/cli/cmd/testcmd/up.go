@@ -19,7 +19,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/shellenv"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process/procinfo"
@@ -76,7 +75,7 @@ services outside the test environment.`,
 	}
 	opts.define(cmd)
 	flags := cmd.Flags()
-	cmdutil.OutputFlag(cmd, &output, "json", "json", shellenv.Sh, shellenv.PowerShell)
+	cmdutil.OutputFlag(cmd, &output, "json", "json", cmdutil.ShellSh, cmdutil.ShellPowerShell)
 	flags.IntVar(&opts.world.Owner, "parent", 0, "ID of the process with which the environment ends (default: the caller)")
 	flags.BoolVar(&background, "background", false, "Be the process of the environment")
 	_ = flags.MarkHidden("background") // fails for a flag that is not defined
@@ -162,7 +161,7 @@ func writeVariables(f *cmdutil.Factory, output string, variables map[string]stri
 	if output == "json" {
 		return cmdutil.WriteData(f.IOStreams.Out, output, variables)
 	}
-	script, skipped := shellenv.Script(output, variables)
+	script, skipped := cmdutil.EnvScript(output, variables)
 	for _, name := range skipped {
 		f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Warning, "The variable %q is left out, because a shell does not allow its name", name)
 	}
@@ -201,7 +200,7 @@ variable, end the environments that the caller has started with "dapr test up".`
 			return errors.Join(errs...)
 		},
 	}
-	cmdutil.EnumVar(cmd, &output, "output", "o", "", "Print the changes that remove the variables, in this format", "json", shellenv.Sh, shellenv.PowerShell)
+	cmdutil.EnumVar(cmd, &output, "output", "o", "", "Print the changes that remove the variables, in this format", "json", cmdutil.ShellSh, cmdutil.ShellPowerShell)
 	cmd.Flags().BoolVar(&report, "report", false, "Print the last log lines, the failed traces and the dead letters")
 	cmdutil.CommandLineOnly(cmd.Flags(), "output")
 	return cmd

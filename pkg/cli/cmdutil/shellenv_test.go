@@ -1,6 +1,6 @@
 //go:build !windows
 
-package shellenv_test
+package cmdutil_test
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/shellenv"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
@@ -24,9 +24,9 @@ func TestShellsGetTheValuesUnchanged(t *testing.T) {
 		shell   string
 		command []string
 	}{
-		{shellenv.Sh, []string{"sh", "-c", `eval "$(cat "$SCRIPT")"; ` + show}},
-		{shellenv.Sh, []string{"zsh", "-fc", `eval "$(cat "$SCRIPT")"; ` + show}},
-		{shellenv.PowerShell, []string{cmp.Or(pwsh, "../../../../.cache/bin/pwsh"), "-NoProfile", "-Command", `cat $env:SCRIPT | Invoke-Expression; ` + show}},
+		{cmdutil.ShellSh, []string{"sh", "-c", `eval "$(cat "$SCRIPT")"; ` + show}},
+		{cmdutil.ShellSh, []string{"zsh", "-fc", `eval "$(cat "$SCRIPT")"; ` + show}},
+		{cmdutil.ShellPowerShell, []string{cmp.Or(pwsh, "../../../.cache/bin/pwsh"), "-NoProfile", "-Command", `cat $env:SCRIPT | Invoke-Expression; ` + show}},
 	} {
 		t.Run(filepath.Base(c.command[0]), func(t *testing.T) {
 			if c.command[0] != "sh" {
@@ -35,7 +35,7 @@ func TestShellsGetTheValuesUnchanged(t *testing.T) {
 			if _, err := exec.LookPath(c.command[0]); err != nil {
 				t.Skip("run make deps")
 			}
-			script, skipped := shellenv.Script(c.shell, map[string]string{"ODD": value, "GONE": "", "a;b": "1"})
+			script, skipped := cmdutil.EnvScript(c.shell, map[string]string{"ODD": value, "GONE": "", "a;b": "1"})
 			assert.Equal(t, []string{"a;b"}, skipped)
 			file := filepath.Join(t.TempDir(), "script")
 			require.NoError(t, os.WriteFile(file, []byte(script), 0o600))

@@ -1,5 +1,4 @@
-// Package shellenv writes environment variables as commands that a shell evaluates.
-package shellenv
+package cmdutil
 
 import (
 	"fmt"
@@ -10,25 +9,27 @@ import (
 	"unicode/utf16"
 )
 
+// This file writes environment variables as commands that a shell evaluates.
+
 // The shells. Sh also stands for bash and zsh.
 const (
-	Sh         = "sh"
-	PowerShell = "powershell"
+	ShellSh         = "sh"
+	ShellPowerShell = "powershell"
 )
 
 var identifier = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// Script returns the commands that set the variables, and remove those that are empty. No part of a value is
+// EnvScript returns the commands that set the variables, and remove those that are empty. No part of a value is
 // evaluated. skipped has the names that are no identifiers.
-func Script(shell string, variables map[string]string) (script string, skipped []string) {
+func EnvScript(shell string, variables map[string]string) (script string, skipped []string) {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		switch value := variables[name]; {
 		case !identifier.MatchString(name):
 			skipped = append(skipped, name)
-		case shell == PowerShell && value == "":
+		case shell == ShellPowerShell && value == "":
 			fmt.Fprintf(&b, "Remove-Item Env:%s -ErrorAction Ignore\n", name)
-		case shell == PowerShell:
+		case shell == ShellPowerShell:
 			fmt.Fprintf(&b, "$env:%s = \"%s\"\n", name, escapePowerShell(value))
 		case value == "":
 			fmt.Fprintf(&b, "unset %s;\n", name)
