@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
@@ -114,15 +113,15 @@ const (
 )
 
 // architectures returns the CPU architectures of an image, or none if they are unknown. The only error is
-// imagecopy.ErrNotFound. mayQuery allows a request to the registry.
+// image.ErrNotFound. mayQuery allows a request to the registry.
 func (c *ControlPlane) architectures(ctx context.Context, name string, mayQuery bool) (has []string, certain bool, err error) {
 	if name == c.images.pinned {
 		return c.images.own, true, nil
 	}
 	// In the default registry, the name of a build from source stands for an image on the nodes.
 	if mayQuery && !strings.HasPrefix(name, image.DefaultRegistry+"/") {
-		has, err := imagecopy.Architectures(ctx, name)
-		if err == nil || errors.Is(err, imagecopy.ErrNotFound) {
+		has, err := image.ArchitecturesOf(ctx, name)
+		if err == nil || errors.Is(err, image.ErrNotFound) {
 			return has, err == nil, err
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -172,7 +171,7 @@ func (opts *imageOptions) copy(ctx context.Context, dir string) (v1.ImageIndex, 
 			return nil, fmt.Errorf("--from: %w", err)
 		}
 		defer f.Close()
-		index, err := imagecopy.Unpack(f, dir)
+		index, err := image.Unpack(f, dir)
 		if err != nil {
 			return nil, fmt.Errorf("--from %s: %w", opts.from, err)
 		}
@@ -182,7 +181,7 @@ func (opts *imageOptions) copy(ctx context.Context, dir string) (v1.ImageIndex, 
 	if opts.file != "-" { // else the output is for the image
 		done = opts.Status.Spin("Downloading " + opts.released)
 	}
-	index, err := imagecopy.Download(ctx, opts.released, dir)
+	index, err := image.Download(ctx, opts.released, dir)
 	done(err)
 	if err != nil {
 		return nil, fmt.Errorf("download %s: %w; without access to that registry, pass the release's dapr_image.tar with --from", opts.released, err)

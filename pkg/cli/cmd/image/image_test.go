@@ -20,7 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed/embedtest"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
@@ -101,7 +101,7 @@ func TestABuildFromSourceHasATagOfItsOwn(t *testing.T) {
 	archive, err := source.run(t, newCmdSave, "-")
 	require.NoError(t, err)
 	for _, tag := range []string{"edge", tag} {
-		_, err := imagecopy.Architectures(t.Context(), team+"/dapr:"+tag)
+		_, err := image.ArchitecturesOf(t.Context(), team+"/dapr:"+tag)
 		require.NoError(t, err)
 		require.Contains(t, archive, `"io.containerd.image.name":"ghcr.io/hyperdapr/dapr:`+tag+`"`)
 	}

@@ -1,5 +1,4 @@
-// Package imagecopy reads a finished container image from an archive or from a registry.
-package imagecopy
+package image
 
 import (
 	"archive/tar"
@@ -21,10 +20,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
-	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
+
+// This file reads a finished container image from an archive or from a registry.
 
 // Limits of an archive. That of a release has about 160 MB in 15 files.
 const (
@@ -72,7 +72,7 @@ func extract(archive io.Reader, dir string) error {
 		}
 		left -= header.Size
 		if match := wanted.FindStringSubmatch(header.Name); match != nil {
-			if err := write(filepath.Join(dir, filepath.FromSlash(header.Name)), r, match[1]); err != nil {
+			if err := writeChecked(filepath.Join(dir, filepath.FromSlash(header.Name)), r, match[1]); err != nil {
 				return err
 			}
 		}
@@ -80,8 +80,8 @@ func extract(archive io.Reader, dir string) error {
 	return fmt.Errorf("it has more than %d MiB or %d files", maxBytes>>20, maxFiles)
 }
 
-// write writes a file, and compares its SHA-256 with sum unless that is empty.
-func write(path string, content io.Reader, sum string) error {
+// writeChecked writes a file, and compares its SHA-256 with sum unless that is empty.
+func writeChecked(path string, content io.Reader, sum string) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
@@ -154,8 +154,8 @@ func Download(ctx context.Context, reference, dir string) (v1.ImageIndex, error)
 // ErrNotFound means that a registry has responded that it does not have an image.
 var ErrNotFound = errors.New("the registry does not have the image")
 
-// Architectures asks a registry on which processors an image runs with Linux.
-func Architectures(ctx context.Context, reference string) ([]string, error) {
+// ArchitecturesOf asks a registry on which processors an image runs with Linux.
+func ArchitecturesOf(ctx context.Context, reference string) ([]string, error) {
 	found, err := get(ctx, reference)
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func Architectures(ctx context.Context, reference string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		return image.Architectures(index)
+		return Architectures(index)
 	}
 	img, err := found.Image()
 	if err != nil {

@@ -1,4 +1,4 @@
-package imagecopy_test
+package image_test
 
 import (
 	"archive/tar"
@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/image/imagecopy"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
@@ -41,7 +40,7 @@ func withFile(tb testing.TB, name, content string, size int64) []byte {
 
 func TestUnpack(t *testing.T) {
 	good := saved(t, version.Version())
-	_, err := imagecopy.Unpack(bytes.NewReader(good), t.TempDir())
+	_, err := image.Unpack(bytes.NewReader(good), t.TempDir())
 	require.NoError(t, err)
 
 	for want, archive := range map[string][]byte{
@@ -54,7 +53,7 @@ func TestUnpack(t *testing.T) {
 		"more than 1024 MiB":            withFile(t, "index.json", "", 2<<30),
 	} {
 		parent := t.TempDir()
-		_, err := imagecopy.Unpack(bytes.NewReader(archive), filepath.Join(parent, "image"))
+		_, err := image.Unpack(bytes.NewReader(archive), filepath.Join(parent, "image"))
 		require.ErrorContains(t, err, want)
 		written, err := os.ReadDir(parent)
 		require.NoError(t, err)
@@ -66,7 +65,7 @@ func FuzzUnpack(f *testing.F) {
 	f.Add(saved(f, version.Version()))
 	f.Add(withFile(f, "index.json", `{"manifests":[{}]}`, 18))
 	f.Fuzz(func(t *testing.T, archive []byte) {
-		if index, err := imagecopy.Unpack(bytes.NewReader(archive), t.TempDir()); err == nil {
+		if index, err := image.Unpack(bytes.NewReader(archive), t.TempDir()); err == nil {
 			_, err = image.Architectures(index)
 			require.NoError(t, err)
 		}
