@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 )
 
 func unready(pod *corev1.Pod, age time.Duration) *corev1.Pod {
@@ -91,7 +91,7 @@ func TestWhatFailsTheGate(t *testing.T) {
 			w.removeAll("pod " + kubernetes.Scheduler + "-2")
 			w.removeAll("pod " + backupService)
 			for _, n := range []string{"-0", "-1"} {
-				w.servicePod(kubernetes.Scheduler + n).Spec.Containers[0].Args = []string{jobstore.ConnectionFlag + "=file"}
+				w.servicePod(kubernetes.Scheduler + n).Spec.Containers[0].Args = []string{installer.JobStoreConnectionFlag + "=file"}
 			}
 		}, nil},
 		"the user may list the Deployment that has no pod": {func(w *world) {

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
@@ -47,7 +47,7 @@ func (s *snapshot) namespacesOfOrphanedJobs(ctx context.Context) ([]string, erro
 		return nil, err
 	}
 	defer stop()
-	names, err := jobstore.Namespaces(ctx, schedulerapi.NewAdminClient(conn))
+	names, err := installer.JobNamespaces(ctx, schedulerapi.NewAdminClient(conn))
 	if err != nil {
 		return nil, err
 	}

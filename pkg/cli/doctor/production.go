@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
@@ -144,7 +144,7 @@ func (g guideline) worksWith(ready, replicas int) bool {
 
 // usesPostgreSQL reports whether a pod is a scheduler that has no etcd beside its database.
 func usesPostgreSQL(pod *corev1.Pod) bool {
-	store, moving := jobstore.Configured(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: pod.Spec}}})
+	store, moving := installer.ConfiguredJobStore(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: pod.Spec}}})
 	return store == storekind.PostgreSQL && !moving
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -29,8 +28,8 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 	if set.Spec.Replicas != nil {
 		pods = int(*set.Spec.Replicas)
 	}
-	store, moving := jobstore.Configured(set)
-	jobs, err := jobstore.Read(ctx, s.Client.Clientset, s.namespace)
+	store, moving := installer.ConfiguredJobStore(set)
+	jobs, err := installer.ReadJobStore(ctx, s.Client.Clientset, s.namespace)
 	switch loss := s.Client.SchedulerLoss(ctx, s.namespace); {
 	case moving:
 		return []Finding{warn("the move of the scheduler's jobs to %s is not finished", store).WithEffect("the scheduler needs both etcd and PostgreSQL to start").

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
@@ -48,10 +47,10 @@ func (p *UpgradePlan) databaseCheck() (*corev1.PodTemplateSpec, []string, error)
 		return nil, nil, err
 	}
 	set, err := schedulerOf(&helm.Release{Manifest: p.manifest})
-	if err != nil || set == nil || jobstore.Flag(set, jobstore.ConnectionFlag) == "" {
+	if err != nil || set == nil || SchedulerFlag(set, JobStoreConnectionFlag) == "" {
 		return nil, nil, err
 	}
-	args := []string{"check-postgresql", jobstore.ConnectionFlag + "=" + jobstore.Flag(set, jobstore.ConnectionFlag), "--created=" + p.jobs.Created}
+	args := []string{"check-postgresql", JobStoreConnectionFlag + "=" + SchedulerFlag(set, JobStoreConnectionFlag), "--created=" + p.jobs.Created}
 	if moves && p.store.to == storekind.PostgreSQL {
 		args = append(args, "--receives-jobs")
 	}

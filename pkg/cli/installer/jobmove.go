@@ -17,7 +17,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -97,10 +96,10 @@ func (c *ControlPlane) planStore(ctx context.Context, p *UpgradePlan, newest *he
 	if err != nil || running == nil || enabled == false || c.images.cluster == nil {
 		return err
 	}
-	if p.jobs, err = jobstore.Read(ctx, c.images.cluster, p.Namespace); unlessForbidden(err) != nil { // checkPermissions reports that
+	if p.jobs, err = ReadJobStore(ctx, c.images.cluster, p.Namespace); unlessForbidden(err) != nil { // checkPermissions reports that
 		return err
 	}
-	configured, moving := jobstore.Configured(running)
+	configured, moving := ConfiguredJobStore(running)
 	if moving {
 		configured = configured.Other()
 	}
@@ -227,7 +226,7 @@ func (c *ControlPlane) rollOut(ctx context.Context, p *UpgradePlan, v helm.Value
 		return err
 	}
 	err = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		jobs, _ := jobstore.Read(ctx, c.images.cluster, p.Namespace) // the next attempt may succeed
+		jobs, _ := ReadJobStore(ctx, c.images.cluster, p.Namespace) // the next attempt may succeed
 		return jobs.Store == p.store.to, nil
 	})
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -73,7 +72,7 @@ type UpgradePlan struct {
 	// manifest is the manifest of the next revision.
 	manifest string
 	// jobs says where the scheduler's jobs are. store is nil unless its kind of store changes.
-	jobs  jobstore.Record
+	jobs  JobStoreRecord
 	store *storeChange
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -97,7 +96,7 @@ func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
 
 // reportSurvival says what surviving data may still lack. For example, etcd loses the jobs of a namespace that is deleted.
 func (r *Restore) reportSurvival(ctx context.Context, admin schedulerapi.Admin, lastUsed time.Time) error {
-	present, err := jobstore.Namespaces(ctx, admin)
+	present, err := installer.JobNamespaces(ctx, admin)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/hyperdapr/dapr/pkg/cli/installer/jobstore"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
@@ -108,7 +108,7 @@ func (u Upgrade) sentence(s service) string {
 func needed(workload *unstructured.Unstructured, running int) int {
 	var set appsv1.StatefulSet
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &set) == nil {
-		if store, _ := jobstore.Configured(&set); store == storekind.PostgreSQL {
+		if store, _ := installer.ConfiguredJobStore(&set); store == storekind.PostgreSQL {
 			return 1
 		}
 	}

@@ -1,4 +1,4 @@
-package jobstore
+package installer
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
-// Namespaces returns the sorted namespaces that have a job or a reminder. It reads only one of each kind per namespace.
-func Namespaces(ctx context.Context, admin schedulerapi.Admin) ([]string, error) {
+// JobNamespaces returns the sorted namespaces that have a job or a reminder. It reads only one of each kind per namespace.
+func JobNamespaces(ctx context.Context, admin schedulerapi.Admin) ([]string, error) {
 	var names []string
 	for request := (schedulerapi.ListRequest{Limit: 1}); ; {
 		page, err := admin.List(ctx, request)
