@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/pauses"
 )
 
 // planPauses adds to the plan which work of the apps the upgrade will pause. newest is the last revision,
@@ -18,7 +17,7 @@ func (c *ControlPlane) planPauses(ctx context.Context, p *UpgradePlan, newest, n
 	if p.unfinished {
 		old += "\n---\n" + newest.Manifest
 	}
-	upgrade := pauses.Upgrade{Recreated: p.Recreated}
+	upgrade := UpgradePauses{Recreated: p.Recreated}
 	var err error
 	if upgrade.Old, err = kubernetes.DecodeObjects([]byte(old)); err != nil {
 		return fmt.Errorf("manifest of revision %d: %w", newest.Revision, err)

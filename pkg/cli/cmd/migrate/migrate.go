@@ -19,8 +19,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/chartflags"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/migration"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/pauses"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -228,12 +228,12 @@ func (opts *options) show(p *migration.Plan) error {
 		fmt.Fprintf(opts.IOStreams.Out, "  - %s\n", step)
 	}
 	opts.Status.Info("Jobs, reminders and workflows pause for about %s, and no pod with a sidecar starts meanwhile. Actors pause for about %s",
-		pauses.About(p.JobsPause), pauses.About(p.ActorsPause))
+		installer.AboutDuration(p.JobsPause), installer.AboutDuration(p.ActorsPause))
 	table := cmdutil.Table{Headers: []string{"namespace", "app id", "pods", "restart", "expected pause", "because"}}
 	for _, app := range p.Apps {
 		pause := "none"
 		if d := p.Pause(app); d > 0 {
-			pause = "up to " + pauses.About(d)
+			pause = "up to " + installer.AboutDuration(d)
 		} else if app.Actors {
 			pause = "only its actors"
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/pauses"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -88,7 +88,7 @@ func (m *Migration) readyPods(ctx context.Context, app App, stuck func(kubernete
 		return nil, err
 	}
 	pods := byApp[app.String()]
-	if ready := slices.DeleteFunc(slices.Clone(pods), func(p sidecarPod) bool { return pauses.StartTime(p.Pod) == 0 }); len(ready) > 0 {
+	if ready := slices.DeleteFunc(slices.Clone(pods), func(p sidecarPod) bool { return installer.StartTime(p.Pod) == 0 }); len(ready) > 0 {
 		return ready, nil
 	}
 	problems, err := m.cluster.AppProblems(ctx, app.Namespace, app.ID)

@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/pauses"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -235,14 +234,14 @@ func (m *Migration) estimate(ctx context.Context, p *Plan) error {
 			grace = max(grace, app.Grace)
 		}
 	}
-	p.ActorsPause = swapTime + pauses.FastestStart(pods)
+	p.ActorsPause = swapTime + installer.FastestStart(pods)
 	p.JobsPause = 2*p.ActorsPause + time.Duration(p.Jobs)*importTime + grace
 	return err
 }
 
 // Pause estimates how long an app has no pod that is ready.
 func (p *Plan) Pause(app App) time.Duration {
-	start := min(app.Start, pauses.LongestStart)
+	start := min(app.Start, installer.LongestStart)
 	switch {
 	case app.Move == Stop:
 		for _, other := range p.Apps { // it starts when the last of them has ended

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/installer/pauses"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -129,13 +129,13 @@ func (m *Migration) survey(ctx context.Context, resources []resource.Resource, f
 func (m *Migration) examine(ctx context.Context, app *App, pods []sidecarPod, resources []resource.Resource) error {
 	// Pods of one controller are alike, but an app may have several, such as a web server and a worker.
 	asked := make(map[string]bool)
-	slices.SortStableFunc(pods, func(a, b sidecarPod) int { return cmp.Compare(pauses.StartTime(b.Pod), pauses.StartTime(a.Pod)) }) // ready ones first
+	slices.SortStableFunc(pods, func(a, b sidecarPod) int { return cmp.Compare(installer.StartTime(b.Pod), installer.StartTime(a.Pod)) }) // ready ones first
 	var silent bool
 	var unrollable string
 	app.versions = make(sidecarVersions)
 	for _, pod := range pods {
 		app.versions.add(pod.Pod, "")
-		if start := pauses.StartTime(pod.Pod); start > 0 {
+		if start := installer.StartTime(pod.Pod); start > 0 {
 			app.Ready, app.Start = true, start // the last is the shortest, and a pod may have been unready since
 		}
 		if grace := pod.Spec.TerminationGracePeriodSeconds; grace != nil {

@@ -1,4 +1,4 @@
-package pauses
+package installer
 
 import (
 	"time"
@@ -34,8 +34,8 @@ func FastestStart(pods []corev1.Pod) time.Duration {
 	return start
 }
 
-// About rounds an estimate up to 5 seconds.
-func About(d time.Duration) string {
+// AboutDuration rounds an estimate up to 5 seconds.
+func AboutDuration(d time.Duration) string {
 	const unit = 5 * time.Second
 	return (d + unit - 1).Truncate(unit).String()
 }

@@ -1,5 +1,4 @@
-// Package pauses predicts which work of the apps pauses while pods of the control plane are replaced, and for how long.
-package pauses
+package installer
 
 import (
 	"fmt"
@@ -12,16 +11,17 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
+
+// This file predicts which work of the apps pauses while pods of the control plane are replaced, and for how long.
 
 // reconnectTime is the part of an outage that no pod's start shows. A cluster's DNS usually caches the old pod's address
 // for 30 seconds, and a new leader waits 5 seconds for the leases of the old one.
 const reconnectTime = 35 * time.Second
 
-// Upgrade is a change from one revision of the chart to another.
-type Upgrade struct {
+// UpgradePauses is a change from one revision of the chart to another.
+type UpgradePauses struct {
 	// Old has the objects that may be in the cluster. After an unfinished upgrade, an object is there once for each revision.
 	Old []*unstructured.Unstructured
 	// New has the objects of the next revision.
@@ -45,7 +45,7 @@ type service struct {
 	detail string
 }
 
-func (u Upgrade) services() []service {
+func (u UpgradePauses) services() []service {
 	const actors, jobs = "Actors, reminders and workflows", "Jobs, reminders, delayed events and workflows"
 	// The plan cannot tell which placement and sidecars know capability.PlannedShutdown.
 	const turns = ". Running actor turns can finish, unless an older placement or sidecar aborts them. New actor calls wait, and by default fail after 30s"
@@ -63,7 +63,7 @@ func (u Upgrade) services() []service {
 }
 
 // Sentences returns one sentence for each service whose restart or removal the apps notice.
-func (u Upgrade) Sentences() (all []string) {
+func (u UpgradePauses) Sentences() (all []string) {
 	for _, s := range u.services() {
 		if sentence := u.sentence(s); sentence != "" {
 			all = append(all, sentence)
@@ -72,7 +72,7 @@ func (u Upgrade) Sentences() (all []string) {
 	return all
 }
 
-func (u Upgrade) sentence(s service) string {
+func (u UpgradePauses) sentence(s service) string {
 	old, next := find(u.Old, s.kind, s.workload), find(u.New, s.kind, s.workload)
 	pods := slices.DeleteFunc(slices.Clone(u.Pods), func(p corev1.Pod) bool { return p.Labels["app"] != s.workload })
 	running, ready := u.count(old, pods)
@@ -101,14 +101,14 @@ func (u Upgrade) sentence(s service) string {
 	default:
 		return fmt.Sprintf("%s for a few seconds each time that the leader of %s is replaced", s.failover, s.name)
 	}
-	return fmt.Sprintf("%s for up to about %s, because %s%s", s.outage, About(FastestStart(pods)+reconnectTime), cause, s.detail)
+	return fmt.Sprintf("%s for up to about %s, because %s%s", s.outage, AboutDuration(FastestStart(pods)+reconnectTime), cause, s.detail)
 }
 
 // needed returns how many of a StatefulSet's replicas must run for it to have a leader.
 func needed(workload *unstructured.Unstructured, running int) int {
 	var set appsv1.StatefulSet
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &set) == nil {
-		if store, _ := installer.ConfiguredJobStore(&set); store == storekind.PostgreSQL {
+		if store, _ := ConfiguredJobStore(&set); store == storekind.PostgreSQL {
 			return 1
 		}
 	}
@@ -116,7 +116,7 @@ func needed(workload *unstructured.Unstructured, running int) int {
 }
 
 // count returns how many replicas a workload has before the upgrade, and how many of them are ready.
-func (u Upgrade) count(old []*unstructured.Unstructured, pods []corev1.Pod) (running, ready int) {
+func (u UpgradePauses) count(old []*unstructured.Unstructured, pods []corev1.Pod) (running, ready int) {
 	if len(old) == 0 {
 		return 0, 0
 	}
@@ -132,7 +132,7 @@ func (u Upgrade) count(old []*unstructured.Unstructured, pods []corev1.Pod) (run
 }
 
 // restarts reports whether Kubernetes or the upgrade replaces the pods of a workload.
-func (u Upgrade) restarts(old []*unstructured.Unstructured, next *unstructured.Unstructured) bool {
+func (u UpgradePauses) restarts(old []*unstructured.Unstructured, next *unstructured.Unstructured) bool {
 	template := func(workload *unstructured.Unstructured) any {
 		t, _, _ := unstructured.NestedFieldNoCopy(workload.Object, "spec", "template")
 		return t
@@ -144,7 +144,7 @@ func (u Upgrade) restarts(old []*unstructured.Unstructured, next *unstructured.U
 }
 
 // webhookRejects reports whether the API server rejects pods while no injector responds.
-func (u Upgrade) webhookRejects() bool {
+func (u UpgradePauses) webhookRejects() bool {
 	for _, configuration := range find(u.New, "MutatingWebhookConfiguration", "dapr-sidecar-injector") {
 		webhooks, _, _ := unstructured.NestedSlice(configuration.Object, "webhooks")
 		for _, item := range webhooks {
