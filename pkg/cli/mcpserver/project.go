@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
-	"github.com/hyperdapr/dapr/pkg/cli/lint/lintvalues"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -64,7 +63,7 @@ func lintProject(ctx context.Context, c *call, in lintInput) (response, error) {
 	}
 	var unchecked error
 	if c.Programs.Payload != nil {
-		unchecked = lintvalues.Add(ctx, result, c.Layout, c.Programs)
+		unchecked = lint.AddRejectedValues(ctx, result, c.Layout, c.Programs)
 	}
 	// Links and run files can lead to any file, and a message may quote it.
 	var mistakes []resource.Error

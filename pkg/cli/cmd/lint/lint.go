@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
-	"github.com/hyperdapr/dapr/pkg/cli/lint/lintvalues"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -145,7 +144,7 @@ func (opts *lintOptions) checkValues(ctx context.Context, result *lint.Result) e
 		return err
 	}
 	l, _ := opts.Layout() // only a dapr without programs looks there
-	return lintvalues.Add(ctx, result, l, source)
+	return lint.AddRejectedValues(ctx, result, l, source)
 }
 
 // String returns "file:line: severity: field: message".

@@ -1,6 +1,6 @@
 //go:build unix
 
-package lintvalues_test
+package lint_test
 
 import (
 	"os"
@@ -12,12 +12,11 @@ import (
 	"github.com/hyperdapr/dapr/embed/embedtest"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
-	"github.com/hyperdapr/dapr/pkg/cli/lint/lintvalues"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 )
 
-// check lints one component with the scripts as the programs inside the CLI, and requires that this leaves no file.
-func check(t *testing.T, spec string, scripts map[string]string) (*lint.Result, error) {
+// checkValues lints one component with the scripts as the programs inside the CLI, and requires that this leaves no file.
+func checkValues(t *testing.T, spec string, scripts map[string]string) (*lint.Result, error) {
 	t.Helper()
 	file, empty := filepath.Join(t.TempDir(), "c.yaml"), t.TempDir()
 	require.NoError(t, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\nspec: "+spec), 0o600))
@@ -27,7 +26,7 @@ func check(t *testing.T, spec string, scripts map[string]string) (*lint.Result, 
 	for name, script := range scripts {
 		scripts[name] = "#!/bin/sh\n" + script
 	}
-	err = lintvalues.Add(t.Context(), result, layout.Layout{Root: filepath.Join(empty, ".dapr")}, install.Source{Payload: embedtest.Payload(t, "1.0.0", scripts)})
+	err = lint.AddRejectedValues(t.Context(), result, layout.Layout{Root: filepath.Join(empty, ".dapr")}, install.Source{Payload: embedtest.Payload(t, "1.0.0", scripts)})
 	left, _ := os.ReadDir(empty)
 	require.Empty(t, left)
 	return result, err
@@ -39,7 +38,7 @@ func TestTheProgramInsideTheCLIChecksWithoutBeingInstalled(t *testing.T) {
 		"{type: state.etcd, metadata: [{name: endpoints, value: h}]}": "all",
 		"{type: state.redis}":                                         "state.redis needs redisHost", // and no second error
 	} {
-		result, err := check(t, spec, map[string]string{"daprd": `echo a log line; echo '["common"]'`, "daprd-all": `echo '["all"]'`})
+		result, err := checkValues(t, spec, map[string]string{"daprd": `echo a log line; echo '["common"]'`, "daprd-all": `echo '["all"]'`})
 		require.NoError(t, err)
 		require.Len(t, result.Mistakes, 1)
 		require.Equal(t, want, result.Mistakes[0].Message)
@@ -53,7 +52,7 @@ func TestAFailureOfTheProgramIsReported(t *testing.T) {
 		"echo []":                       "0 responses to 1 requests",
 		"echo what":                     "read the response of daprd",
 	} {
-		_, err := check(t, "{type: state.in-memory}", map[string]string{"daprd": script})
+		_, err := checkValues(t, "{type: state.in-memory}", map[string]string{"daprd": script})
 		require.ErrorContains(t, err, "the values of settings were not checked: ")
 		require.ErrorContains(t, err, want)
 	}

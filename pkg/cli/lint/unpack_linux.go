@@ -1,4 +1,4 @@
-package lintvalues
+package lint
 
 import (
 	"context"

@@ -1,6 +1,4 @@
-// Package lintvalues adds the values that a sidecar rejects to the result of package lint. The CLI has no drivers, so
-// it asks its daprd, which it does not install for that.
-package lintvalues
+package lint
 
 import (
 	"bytes"
@@ -19,17 +17,19 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/lint"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/valuecheck"
 )
 
+// This file adds the values that a sidecar rejects to the result of package lint. The CLI has no drivers, so
+// it asks its daprd, which it does not install for that.
+
 // timeout limits the check of all resources.
 const timeout = 2 * time.Minute
 
-// Add checks the resources in which lint has found no error. Its error means that their values were not checked.
-func Add(ctx context.Context, result *lint.Result, l layout.Layout, source install.Source) error {
+// AddRejectedValues checks the resources in which lint has found no error. Its error means that their values were not checked.
+func AddRejectedValues(ctx context.Context, result *Result, l layout.Layout, source install.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	sound := slices.DeleteFunc(slices.Clone(result.Read), func(r resource.Resource) bool {

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package lintvalues
+package lint
 
 import (
 	"context"
