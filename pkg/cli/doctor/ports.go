@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
@@ -111,7 +111,7 @@ func (m *Machine) checkApp(ctx context.Context, i instances.Instance) []Finding 
 		err = m.connect(ctx, onLoopback(i.AppPort))
 	}
 	i = m.reread(i) // a restart may have begun since the registry was read
-	history := apphistory.Of(i)
+	history := apps.HistoryOf(i)
 	code, exited := i.AppExitCode()
 	switch {
 	case exited && history.IsStarting(m.Now()):

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
@@ -38,7 +38,7 @@ type Replica struct {
 	// Finished means that it is down without a failure, like the pod of a completed Job.
 	Finished bool
 	// History is zero unless "dapr run" has started it.
-	History apphistory.History
+	History apps.History
 	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
 	PodUnready bool
 	// Exit is that of the app's container in a pod, while it is down or has just restarted. Otherwise it is zero.
@@ -112,7 +112,7 @@ func ofInstance(i instances.Instance) Replica {
 	if i.MetricsEnabled {
 		r.MetricsPort = i.MetricsPort
 	}
-	r.History = apphistory.Of(i)
+	r.History = apps.HistoryOf(i)
 	if code, exited := i.AppExitCode(); exited {
 		r.Down = "Exited with code " + strconv.Itoa(code)
 		r.Finished = code == 0

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -100,8 +99,8 @@ func failureOf(a inactiveapps.App) error {
 }
 
 func isUp(ctx context.Context, i instances.Instance) bool {
-	_, isRecorded := i.Extended[apphistory.Key] // the runs of older releases have no history
-	if isRecorded && !apphistory.Of(i).Up {
+	_, isRecorded := i.Extended[HistoryKey] // the runs of older releases have no history
+	if isRecorded && !HistoryOf(i).Up {
 		return false
 	}
 	ready, _, _ := sidecarapi.Of(i).Health(ctx)
@@ -110,7 +109,7 @@ func isUp(ctx context.Context, i instances.Instance) bool {
 
 // isHealthy reports whether the app of a sidecar may be serving.
 func isHealthy(i instances.Instance) bool {
-	history := apphistory.Of(i)
+	history := HistoryOf(i)
 	_, exited := i.AppExitCode()
 	isNotUp := !history.Started.IsZero() && !history.Up
 	return !exited && !isNotUp && !history.Loops(time.Now())

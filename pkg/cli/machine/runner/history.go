@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -15,7 +15,7 @@ import (
 
 // saveRecord writes the run's record, with its history, to the registry.
 func (r *run) saveRecord() {
-	r.record[apphistory.Key] = r.history.JSON()
+	r.record[apps.HistoryKey] = r.history.JSON()
 	if err := instances.WriteRecord(r.Layout.Instances(), r.sidecar.PID, r.record); err != nil && !r.sidecar.Ended() {
 		r.warn(`"dapr list" will not show everything about this app: ` + err.Error())
 	}
@@ -58,7 +58,7 @@ func (m *member) failure() string {
 }
 
 // loopNote returns the end of a message about an exit. It is "" unless the app is in a crash loop.
-func loopNote(h apphistory.History) string {
+func loopNote(h apps.History) string {
 	if !h.Loops(time.Now()) {
 		return ""
 	}
@@ -93,13 +93,13 @@ func (t *together) keepCrashes() {
 }
 
 // keepFailedStep is keepCrashes for a run that a step has ended.
-func (t *together) keepFailedStep(apps []RunOptions, failure error) {
+func (t *together) keepFailedStep(runs []RunOptions, failure error) {
 	if !t.keepsCrashes {
 		return
 	}
-	logFailedStart(apps, failure)
-	failed := inactiveapps.App{Broken: true, History: apphistory.History{LastFailure: "a step has failed before its start"}}
-	for i := range apps {
-		_ = inactiveapps.KeepCrash(apps[i].Layout, t.describe(&apps[i], failed)) // the logs may be read-only
+	logFailedStart(runs, failure)
+	failed := inactiveapps.App{Broken: true, History: apps.History{LastFailure: "a step has failed before its start"}}
+	for i := range runs {
+		_ = inactiveapps.KeepCrash(runs[i].Layout, t.describe(&runs[i], failed)) // the logs may be read-only
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -19,7 +19,7 @@ const (
 
 // past is what a member takes over from the app's previous member.
 type past struct {
-	history apphistory.History
+	history apps.History
 	delays  backoff.Doubling
 	// crashes has the times of the recent crashes of the app's sidecars.
 	crashes []time.Time

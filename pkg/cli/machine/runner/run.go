@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
@@ -110,7 +110,7 @@ type run struct {
 	// record is the run's entry in the registry.
 	record map[string]string
 	// history is saved with the record. buildDue, which may be nil, is its Due after the last sign of a build.
-	history  apphistory.History
+	history  apps.History
 	buildDue atomic.Pointer[time.Time]
 	// again marks a start of an app whose previous sidecar has ended.
 	again bool

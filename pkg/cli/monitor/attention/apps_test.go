@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 )
 
@@ -15,19 +15,19 @@ func TestTheHistoryJudgesAnAppBesideAnOldSidecar(t *testing.T) {
 	now := time.Now()
 	soon := now.Add(time.Hour)
 	for name, c := range map[string]struct {
-		history       apphistory.History
+		history       apps.History
 		down, unready string
 		label         string
 		isDown        bool
 	}{
-		"a restart":               {history: apphistory.History{Started: now, Due: soon}, label: starting},
-		"a long build":            {history: apphistory.History{Started: longAgo, Due: soon}, unready: "no app", label: starting},
-		"up before its sidecar":   {history: apphistory.History{Started: now, Due: soon, Up: true}, unready: "no app", label: starting},
-		"the delay after a crash": {history: apphistory.History{Due: soon, Failures: 1}, down: "Exited with code 1", label: starting},
-		"a crash under watch":     {history: apphistory.History{Failures: 1}, down: "Exited with code 1", label: "Exited with code 1", isDown: true},
-		"it never listens":        {history: apphistory.History{Started: longAgo, Due: longAgo}, label: "Not ready", isDown: true},
-		"between two crashes":     {history: apphistory.History{Started: now, Due: soon, Up: true, Failures: 2, Probation: time.Hour}, label: crashLoop, isDown: true},
-		"long after a crash loop": {history: apphistory.History{Started: longAgo, Due: longAgo, Up: true, Failures: 9, Probation: time.Minute}, label: "Healthy"},
+		"a restart":               {history: apps.History{Started: now, Due: soon}, label: starting},
+		"a long build":            {history: apps.History{Started: longAgo, Due: soon}, unready: "no app", label: starting},
+		"up before its sidecar":   {history: apps.History{Started: now, Due: soon, Up: true}, unready: "no app", label: starting},
+		"the delay after a crash": {history: apps.History{Due: soon, Failures: 1}, down: "Exited with code 1", label: starting},
+		"a crash under watch":     {history: apps.History{Failures: 1}, down: "Exited with code 1", label: "Exited with code 1", isDown: true},
+		"it never listens":        {history: apps.History{Started: longAgo, Due: longAgo}, label: "Not ready", isDown: true},
+		"between two crashes":     {history: apps.History{Started: now, Due: soon, Up: true, Failures: 2, Probation: time.Hour}, label: crashLoop, isDown: true},
+		"long after a crash loop": {history: apps.History{Started: longAgo, Due: longAgo, Up: true, Failures: 9, Probation: time.Minute}, label: "Healthy"},
 	} {
 		sidecar := traffic.Sidecar{Replica: source.Replica{Started: longAgo, History: c.history, Down: c.down}, Asked: true, Unready: c.unready}
 		app := NewApp(traffic.App{ID: "shop", Sidecars: []traffic.Sidecar{sidecar}}, now)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -55,7 +55,7 @@ func (d *Digest) hasAbsentApp(app *runner.RunOptions) bool {
 	d.mu.Unlock()
 	return hasMissedCall || slices.ContainsFunc(running(app), func(i instances.Instance) bool {
 		isOwn := i.Extended[instances.KeyCLIPID] == strconv.Itoa(os.Getpid())
-		history := apphistory.Of(i)
+		history := apps.HistoryOf(i)
 		return isOwn && i.AppID != app.AppID && history.IsStarting(time.Now())
 	})
 }

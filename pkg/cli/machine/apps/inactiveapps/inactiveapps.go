@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
@@ -58,7 +58,7 @@ type App struct {
 	// Restarts means that its restart policy starts it again after a delay.
 	Restarts bool `json:"restarts,omitempty"`
 	// History is zero for the runs of older releases.
-	History apphistory.History `json:"history,omitzero"`
+	History apps.History `json:"history,omitzero"`
 	// RunEnded is zero while the run goes on.
 	RunEnded time.Time `json:"runEnded,omitzero"`
 

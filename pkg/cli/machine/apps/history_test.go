@@ -1,4 +1,4 @@
-package apphistory_test
+package apps_test
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/apphistory"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
@@ -15,7 +15,7 @@ var zero = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 func at(seconds int) time.Time { return zero.Add(time.Duration(seconds) * time.Second) }
 
 // crashedAfter returns the history of an app that has crashed after each of the uptimes, and when it has started again.
-func crashedAfter(uptimes ...int) (h apphistory.History, now int) {
+func crashedAfter(uptimes ...int) (h apps.History, now int) {
 	for _, uptime := range uptimes {
 		h.Start(at(now))
 		now += uptime
@@ -54,7 +54,7 @@ func TestAChangeOrASuccessEndsACrashLoop(t *testing.T) {
 }
 
 func TestABuildAddsLimitedTime(t *testing.T) {
-	var h apphistory.History
+	var h apps.History
 	h.Start(zero)
 	assert.False(t, h.IsStarting(at(30)))
 	h.Build(at(200))
@@ -65,7 +65,7 @@ func TestABuildAddsLimitedTime(t *testing.T) {
 }
 
 func TestAnExitWithoutAPlannedStartIsNoStart(t *testing.T) {
-	var h apphistory.History
+	var h apps.History
 	h.Start(zero)
 	h.Exit(at(1), "it exited with code 1")
 	assert.False(t, h.IsStarting(at(2)))
@@ -75,6 +75,6 @@ func TestAnExitWithoutAPlannedStartIsNoStart(t *testing.T) {
 
 func TestOfReadsWhatWasSaved(t *testing.T) {
 	h, _ := crashedAfter(1, 1)
-	assert.Equal(t, h, apphistory.Of(instances.Instance{Extended: map[string]string{apphistory.Key: h.JSON()}}))
-	assert.Zero(t, apphistory.Of(instances.Instance{Extended: map[string]string{apphistory.Key: `{"up":true,"due":3}`}}))
+	assert.Equal(t, h, apps.HistoryOf(instances.Instance{Extended: map[string]string{apps.HistoryKey: h.JSON()}}))
+	assert.Zero(t, apps.HistoryOf(instances.Instance{Extended: map[string]string{apps.HistoryKey: `{"up":true,"due":3}`}}))
 }

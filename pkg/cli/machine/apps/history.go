@@ -1,6 +1,4 @@
-// Package apphistory is what "dapr run" records of an app's starts and failed exits. Its terminal, "dapr doctor" and the
-// dashboard use it to tell a start from an outage, and one crash from a crash loop.
-package apphistory
+package apps
 
 import (
 	"encoding/json"
@@ -11,9 +9,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
+// This file is what "dapr run" records of an app's starts and failed exits. Its terminal, "dapr doctor" and the
+// dashboard use it to tell a start from an outage, and one crash from a crash loop.
+
 const (
-	// Key is the key of the History, as JSON, in the record of the app's sidecar.
-	Key = "appHistory"
+	// HistoryKey is the key of the History, as JSON, in the record of the app's sidecar.
+	HistoryKey = "appHistory"
 
 	// startTime is how long an app may take to become ready, after its start or the last sign of a build.
 	startTime = symptom.Patience
@@ -42,15 +43,15 @@ type History struct {
 	Probation time.Duration `json:"probation,omitempty"`
 }
 
-// Of returns the history of a sidecar's app.
-func Of(i instances.Instance) (h History) {
-	if json.Unmarshal([]byte(i.Extended[Key]), &h) != nil {
+// HistoryOf returns the history of a sidecar's app.
+func HistoryOf(i instances.Instance) (h History) {
+	if json.Unmarshal([]byte(i.Extended[HistoryKey]), &h) != nil {
 		return History{}
 	}
 	return h
 }
 
-// JSON returns the value for Key.
+// JSON returns the value for HistoryKey.
 func (h *History) JSON() string {
 	text, _ := json.Marshal(h) // fails only for a year after 9999
 	return string(text)
