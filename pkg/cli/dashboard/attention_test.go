@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
@@ -58,8 +58,8 @@ dapr_runtime_service_invocation_endpoint_total{endpoint="bureau",status="503"} 3
 				{"pubsub":"p","topic":"u","deadLetterTopic":"e","problem":"the broker is down"}]}`)
 		}
 	})
-	for _, a := range []inactiveapps.App{{ID: "mail", ExitCode: 3}, {ID: "late", WaitsFor: []string{"db"}}, {ID: "migration"}, {ID: "foreign", Namespace: "north", Stopped: true}} {
-		_, withdraw, err := inactiveapps.Announce(t.Context(), s.source.Layout.Instances(), a)
+	for _, a := range []apps.Inactive{{ID: "mail", ExitCode: 3}, {ID: "late", WaitsFor: []string{"db"}}, {ID: "migration"}, {ID: "foreign", Namespace: "north", Stopped: true}} {
+		_, withdraw, err := apps.AnnounceInactive(t.Context(), s.source.Layout.Instances(), a)
 		require.NoError(t, err)
 		t.Cleanup(withdraw)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -94,7 +94,7 @@ func (f Finder) Find(ctx context.Context, namespace, appID string) (Set, error) 
 	}
 	found, err := choose(running, namespace, appID)
 	if err != nil {
-		return nil, inactiveapps.ExplainMissing(f.Layout.Instances(), sidecarapi.Namespace{Name: namespace, Only: true}, appID, err)
+		return nil, apps.ExplainMissing(f.Layout.Instances(), sidecarapi.Namespace{Name: namespace, Only: true}, appID, err)
 	}
 	return f.ofInstances(found), nil
 }
@@ -139,7 +139,7 @@ func Connect(ctx context.Context, command *cmdutil.Factory, cluster *kubernetes.
 			running, err = call.Namespace.Choose(running, call.AppID)
 		}
 		if errors.Is(err, sidecarapi.ErrAppNotFound) {
-			err = inactiveapps.ExplainMissing(f.Layout.Instances(), call.Namespace, call.AppID, err)
+			err = apps.ExplainMissing(f.Layout.Instances(), call.Namespace, call.AppID, err)
 		}
 		found = f.ofInstances(running)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
@@ -93,7 +93,7 @@ func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 		}
 	}
 	if err == nil && s.OnMachine() {
-		inactive, _ := inactiveapps.All(s.Layout) // as for the sleepers
+		inactive, _ := apps.AllInactive(s.Layout) // as for the sleepers
 		for _, app := range inactive {
 			names = append(names, app.InNamespace())
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -20,7 +19,7 @@ import (
 const settleTime = time.Second
 
 // inactiveOf returns those notes that are about an app. running has its sidecars, whose namespace wins.
-func inactiveOf(notes []inactiveapps.App, namespace sidecarapi.Namespace, appID string, running []instances.Instance) []inactiveapps.App {
+func inactiveOf(notes []Inactive, namespace sidecarapi.Namespace, appID string, running []instances.Instance) []Inactive {
 	candidates := running
 	if len(running) == 0 {
 		for _, a := range notes {
@@ -31,14 +30,14 @@ func inactiveOf(notes []inactiveapps.App, namespace sidecarapi.Namespace, appID 
 	if err != nil {
 		return nil
 	}
-	in := inactiveapps.App{Namespace: chosen[0].Namespace}.InNamespace()
-	return slices.DeleteFunc(slices.Clone(notes), func(a inactiveapps.App) bool { return a.ID != appID || a.InNamespace() != in })
+	in := Inactive{Namespace: chosen[0].Namespace}.InNamespace()
+	return slices.DeleteFunc(slices.Clone(notes), func(a Inactive) bool { return a.ID != appID || a.InNamespace() != in })
 }
 
 // endedReplicas returns the replicas that a restart of an app starts, because they have ended while their run goes on.
-func endedReplicas(l layout.Layout, namespace sidecarapi.Namespace, appID string, running []instances.Instance) ([]inactiveapps.App, error) {
-	notes, err := inactiveapps.List(l.Instances())
-	return slices.DeleteFunc(inactiveOf(notes, namespace, appID, running), func(a inactiveapps.App) bool {
+func endedReplicas(l layout.Layout, namespace sidecarapi.Namespace, appID string, running []instances.Instance) ([]Inactive, error) {
+	notes, err := ListInactive(l.Instances())
+	return slices.DeleteFunc(inactiveOf(notes, namespace, appID, running), func(a Inactive) bool {
 		if len(a.WaitsFor) > 0 {
 			return true
 		}
@@ -51,7 +50,7 @@ func endedReplicas(l layout.Layout, namespace sidecarapi.Namespace, appID string
 }
 
 // startReplica waits until the app is up, and returns its new sidecar. That is zero if the app has done its work and ended.
-func startReplica(ctx context.Context, l layout.Layout, replica inactiveapps.App) (started Instance, err error) {
+func startReplica(ctx context.Context, l layout.Layout, replica Inactive) (started Instance, err error) {
 	before, err := instances.Find(l.Instances(), replica.ID)
 	if err != nil {
 		return started, err
@@ -65,7 +64,7 @@ func startReplica(ctx context.Context, l layout.Layout, replica inactiveapps.App
 	}
 	done := false
 	err = process.Poll(ctx, restartDeadline(ctx), func() (bool, error) {
-		notes, err := inactiveapps.List(l.Instances())
+		notes, err := ListInactive(l.Instances())
 		if err != nil {
 			return false, err
 		}
@@ -91,7 +90,7 @@ func startReplica(ctx context.Context, l layout.Layout, replica inactiveapps.App
 	return started, err
 }
 
-func failureOf(a inactiveapps.App) error {
+func failureOf(a Inactive) error {
 	if a.ExitCode == 0 {
 		return nil
 	}

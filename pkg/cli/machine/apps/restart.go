@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -59,7 +58,7 @@ func RestartIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namesp
 	return nil
 }
 
-func nameOf(a inactiveapps.App) string {
+func nameOf(a Inactive) string {
 	if a.Replica == 0 {
 		return "the app " + a.ID
 	}

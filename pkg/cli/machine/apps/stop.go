@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -32,7 +31,7 @@ func Stop(ctx context.Context, l layout.Layout, appID string) error {
 // StopIn is Stop for an app ID that may run in several namespaces.
 func StopIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
 	runsIn, found, findErr := findRuns(l, namespace, appID)
-	notes, _ := inactiveapps.All(l) // the running replicas can be stopped without them
+	notes, _ := AllInactive(l) // the running replicas can be stopped without them
 	wasInactive, err := stopInactive(ctx, l, inactiveOf(notes, namespace, appID, found))
 	switch {
 	case findErr == nil:
@@ -52,7 +51,7 @@ func findRuns(l layout.Layout, namespace sidecarapi.Namespace, appID string) (la
 	}
 	found, err := namespace.Choose(running, appID)
 	if errors.Is(err, sidecarapi.ErrAppNotFound) {
-		err = inactiveapps.ExplainMissing(l.Instances(), namespace, appID, err)
+		err = ExplainMissing(l.Instances(), namespace, appID, err)
 		if joined, _ := instances.Find(join.Layout(l).Instances(), appID); len(joined) > 0 { // else err says enough
 			l = join.Layout(l)
 			found, err = namespace.Choose(joined, appID)
@@ -73,7 +72,7 @@ func StopFile(ctx context.Context, l layout.Layout, path string, appIDs []string
 		return runFile == path && (path != StandardInput || slices.Contains(appIDs, appID))
 	}
 	found := slices.DeleteFunc(running, func(i instances.Instance) bool { return !matches(i.Extended[instances.KeyRunFile], i.AppID) })
-	stopped, err := stopWithInactive(ctx, l, found, func(a inactiveapps.App) bool { return matches(a.RunFile, a.ID) })
+	stopped, err := stopWithInactive(ctx, l, found, func(a Inactive) bool { return matches(a.RunFile, a.ID) })
 	if err == nil && len(stopped) == 0 {
 		return nil, fmt.Errorf("no app of %s is running", path)
 	}
@@ -87,7 +86,7 @@ func StopAll(ctx context.Context, l layout.Layout) ([]string, error) {
 	var errs []error
 	for _, l := range []layout.Layout{l, join.Layout(l)} {
 		running, err := instances.List(l.Instances())
-		ids, stopErr := stopWithInactive(ctx, l, running, func(inactiveapps.App) bool { return true })
+		ids, stopErr := stopWithInactive(ctx, l, running, func(Inactive) bool { return true })
 		stopped = append(stopped, ids...)
 		errs = append(errs, err, stopErr)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -51,7 +51,7 @@ func ActiveApps(l layout.Layout) ([]App, error) {
 	if err != nil {
 		return nil, err
 	}
-	inactive, err := inactiveapps.List(l.Instances())
+	inactive, err := apps.ListInactive(l.Instances())
 	if err != nil {
 		return nil, err
 	}

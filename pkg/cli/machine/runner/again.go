@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // describe adds to a note which app and run it is about.
-func (t *together) describe(o *RunOptions, a inactiveapps.App) inactiveapps.App {
+func (t *together) describe(o *RunOptions, a apps.Inactive) apps.Inactive {
 	a.ID = o.AppID
 	a.Namespace = o.namespace()
 	a.Replica = o.replica.number
@@ -22,17 +22,17 @@ func (t *together) describe(o *RunOptions, a inactiveapps.App) inactiveapps.App 
 }
 
 // absence returns the note of a member that has ended.
-func (m *member) absence() inactiveapps.App {
-	return inactiveapps.App{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil, Restarts: m.restarts(), History: m.history}
+func (m *member) absence() apps.Inactive {
+	return apps.Inactive{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil, Restarts: m.restarts(), History: m.history}
 }
 
 // announceAbsence tells other commands that an app of a run file has no sidecar, until withdraw is called. asked is
-// canceled with ctx, or by the request of another command, as in inactiveapps.Announce.
-func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiveapps.App) (asked context.Context, withdraw func()) {
+// canceled with ctx, or by the request of another command, as in apps.AnnounceInactive.
+func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a apps.Inactive) (asked context.Context, withdraw func()) {
 	if t.runFile == "" {
 		return ctx, func() {}
 	}
-	asked, withdraw, err := inactiveapps.Announce(ctx, o.Layout.Instances(), t.describe(o, a))
+	asked, withdraw, err := apps.AnnounceInactive(ctx, o.Layout.Instances(), t.describe(o, a))
 	if err != nil {
 		t.console.Say(t.Report.Warning, "%s: the dashboard cannot show or start this app: %v", o.AppID, err)
 		return ctx, func() {}
@@ -42,7 +42,7 @@ func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiv
 
 // announceWait tells other commands that an app is waiting for its dependencies, until withdraw is called.
 func (t *together) announceWait(m *member) (withdraw func()) {
-	wait := inactiveapps.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn)), WaitsSince: time.Now()}
+	wait := apps.Inactive{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn)), WaitsSince: time.Now()}
 	_, withdraw = t.announceAbsence(m.stopCtx, &m.options, wait)
 	return withdraw
 }
@@ -65,7 +65,7 @@ func (t *together) startOnRequest(ctx, over context.Context, index int, finish f
 			<-asked.Done()
 		}
 		wasAsked := asked.Err() != nil
-		mustStop := inactiveapps.AskedToStop(asked)
+		mustStop := apps.AskedToStop(asked)
 		withdraw()
 		switch {
 		case over.Err() != nil:

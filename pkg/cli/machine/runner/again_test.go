@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -28,9 +27,9 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 		code, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
 		done <- finished{code, err}
 	}()
-	announced := func(id string, before inactiveapps.App) (found inactiveapps.App) {
+	announced := func(id string, before apps.Inactive) (found apps.Inactive) {
 		eventually.True(t, func() bool {
-			all, _ := inactiveapps.List(shop.Layout.Instances())
+			all, _ := apps.ListInactive(shop.Layout.Instances())
 			for _, found = range all {
 				if found.ID == id && !found.Same(before) {
 					return true
@@ -40,11 +39,11 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 		}, "%s is announced:\n%s", id, screen)
 		return found
 	}
-	waiting := announced("late", inactiveapps.App{})
+	waiting := announced("late", apps.Inactive{})
 	require.Equal(t, []string{"keeper"}, waiting.WaitsFor)
 	require.NotZero(t, waiting.WaitsSince)
 
-	crashed := announced("crasher", inactiveapps.App{})
+	crashed := announced("crasher", apps.Inactive{})
 	require.Equal(t, 7, crashed.ExitCode)
 	require.NoError(t, crashed.AskToStart())
 	require.False(t, announced("crasher", crashed).Stopped)
@@ -52,7 +51,7 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 
 	waitShown(t, screen, "== open")
 	require.NoError(t, apps.Stop(t.Context(), shop.Layout, "shop"))
-	stopped := announced("shop", inactiveapps.App{})
+	stopped := announced("shop", apps.Inactive{})
 	require.True(t, stopped.Stopped)
 	require.NoError(t, stopped.AskToStart())
 	eventually.True(t, func() bool { return strings.Count(screen.String(), "== open") == 2 }, "shop runs again:\n%s", screen)
@@ -72,10 +71,10 @@ func TestFailedSecondStartLeavesTheOthers(t *testing.T) {
 		code, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
 		done <- finished{code, err}
 	}()
-	var all []inactiveapps.App
+	var all []apps.Inactive
 	listed := func(broken bool) {
 		eventually.True(t, func() bool {
-			all, _ = inactiveapps.List(once.Layout.Instances())
+			all, _ = apps.ListInactive(once.Layout.Instances())
 			return len(all) == 1 && all[0].Broken == broken
 		}, "the app is announced:\n%s", screen)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
@@ -94,7 +93,7 @@ func (f *RunFile) activeIDs(running []instances.Instance) (ids []string, err err
 			ids = append(ids, i.AppID)
 		}
 	}
-	inactive, err := inactiveapps.List(f.Apps[0].Layout.Instances())
+	inactive, err := apps.ListInactive(f.Apps[0].Layout.Instances())
 	for _, a := range inactive {
 		willStart := a.Prepares || a.Restarts
 		if a.RunFile == f.Path && willStart {

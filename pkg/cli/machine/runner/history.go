@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -70,13 +69,13 @@ func (o *RunOptions) namespace() string {
 }
 
 // forgetCrashes drops what earlier runs have recorded of the apps.
-func forgetCrashes(apps []RunOptions) {
-	for _, o := range apps {
+func forgetCrashes(runs []RunOptions) {
+	for _, o := range runs {
 		if o.noLogs || o.LogRoot != "" { // It does not count as a run of the app.
 			continue
 		}
 		// A note that stays is hidden while its app runs, and expires.
-		_, _ = inactiveapps.ForgetCrashes(o.Layout, func(a inactiveapps.App) bool { return a.ID == o.AppID && a.InNamespace() == o.namespace() })
+		_, _ = apps.ForgetCrashes(o.Layout, func(a apps.Inactive) bool { return a.ID == o.AppID && a.InNamespace() == o.namespace() })
 	}
 }
 
@@ -87,7 +86,7 @@ func (t *together) keepCrashes() {
 		appHasFailed := m.result.complete && m.result.code != 0
 		hasCrashed := m.result.sidecarCrash != "" || appHasFailed || m.failedStarts > 0
 		if hasCrashed && !m.stopped {
-			_ = inactiveapps.KeepCrash(m.options.Layout, t.describe(&m.options, m.absence())) // the logs may be read-only
+			_ = apps.KeepCrash(m.options.Layout, t.describe(&m.options, m.absence())) // the logs may be read-only
 		}
 	}
 }
@@ -98,8 +97,8 @@ func (t *together) keepFailedStep(runs []RunOptions, failure error) {
 		return
 	}
 	logFailedStart(runs, failure)
-	failed := inactiveapps.App{Broken: true, History: apps.History{LastFailure: "a step has failed before its start"}}
+	failed := apps.Inactive{Broken: true, History: apps.History{LastFailure: "a step has failed before its start"}}
 	for i := range runs {
-		_ = inactiveapps.KeepCrash(runs[i].Layout, t.describe(&runs[i], failed)) // the logs may be read-only
+		_ = apps.KeepCrash(runs[i].Layout, t.describe(&runs[i], failed)) // the logs may be read-only
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
 )
 
@@ -62,7 +62,7 @@ func logFailedStart(apps []RunOptions, failure error) {
 func (t *together) reportFailedStep(ctx context.Context, step Step, o *RunOptions, log io.Writer, failure error) (withdraw func()) {
 	t.console.Say(t.Report.Warning, "The apps were not restarted: %v", failure)
 	fmt.Fprintf(log, "%sThe apps were not restarted: %v\n", step.prefix(), failure)
-	withdraw, err := inactiveapps.AnnounceFailedStep(ctx, o.Layout, t.describe(o, inactiveapps.App{WaitsFor: []string{step.Name}}))
+	withdraw, err := apps.AnnounceFailedStep(ctx, o.Layout, t.describe(o, apps.Inactive{WaitsFor: []string{step.Name}}))
 	if err != nil { // the logs may be read-only
 		return func() {}
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -88,7 +88,7 @@ func (t *together) announceSteps(o *RunOptions) (withdraw func()) {
 	if len(o.Steps) == 0 {
 		return func() {}
 	}
-	wait := inactiveapps.App{Prepares: true, WaitsSince: time.Now()}
+	wait := apps.Inactive{Prepares: true, WaitsSince: time.Now()}
 	for _, step := range o.Steps {
 		wait.WaitsFor = append(wait.WaitsFor, step.Name)
 	}

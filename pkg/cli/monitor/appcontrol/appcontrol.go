@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -48,9 +47,9 @@ func onlyNamespace(src source.Source) sidecarapi.Namespace {
 }
 
 // Absent returns an app without a sidecar whose "dapr run -f" goes on. If they cannot be read, the overview says so.
-func Absent(src source.Source, id string) (a inactiveapps.App, ok bool) {
+func Absent(src source.Source, id string) (a apps.Inactive, ok bool) {
 	all, _ := attention.Absent(src)
-	i := slices.IndexFunc(all, func(a inactiveapps.App) bool { return a.ID == id && a.RunEnded.IsZero() })
+	i := slices.IndexFunc(all, func(a apps.Inactive) bool { return a.ID == id && a.RunEnded.IsZero() })
 	if i < 0 {
 		return a, false
 	}
@@ -59,18 +58,18 @@ func Absent(src source.Source, id string) (a inactiveapps.App, ok bool) {
 
 // Start asks the "dapr run -f" of an app to start it, with all its replicas. It waits until the app is ready, or has ended
 // again.
-func Start(ctx context.Context, src source.Source, a inactiveapps.App) error {
+func Start(ctx context.Context, src source.Source, a apps.Inactive) error {
 	if ids, err := src.AppIDs(ctx); err != nil {
 		return err
 	} else if slices.Contains(ids, a.ID) {
 		return fmt.Errorf("%s is already running", a.ID)
 	}
-	asked, err := inactiveapps.EndedReplicas(src.Layout.Instances(), a.ID, a.Namespace)
+	asked, err := apps.EndedReplicas(src.Layout.Instances(), a.ID, a.Namespace)
 	if err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(asked, a.Same) {
-		asked = []inactiveapps.App{a}
+		asked = []apps.Inactive{a}
 	}
 	for _, replica := range asked {
 		if replica.CLIPID != a.CLIPID {

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
@@ -179,12 +179,12 @@ func (a App) isUnread() bool {
 }
 
 // Absent returns the apps without a sidecar whose "dapr run -f" goes on, or has ended with their crash. Only this machine has any.
-func Absent(src source.Source) ([]inactiveapps.App, error) {
+func Absent(src source.Source) ([]apps.Inactive, error) {
 	if !src.OnMachine() {
 		return nil, nil
 	}
-	all, err := inactiveapps.All(src.Layout)
-	return slices.DeleteFunc(all, func(a inactiveapps.App) bool { return a.InNamespace() != src.Namespace }), err
+	all, err := apps.AllInactive(src.Layout)
+	return slices.DeleteFunc(all, func(a apps.Inactive) bool { return a.InNamespace() != src.Namespace }), err
 }
 
 // FailedSteps returns the steps of running run files whose last run has failed. Only this machine has any.
@@ -192,7 +192,7 @@ func FailedSteps(src source.Source) (found []Item) {
 	if !src.OnMachine() {
 		return nil
 	}
-	notes, err := inactiveapps.FailedSteps(src.Layout)
+	notes, err := apps.FailedSteps(src.Layout)
 	if err != nil {
 		return []Item{Unread("the steps of run files", err, place(Diagnostics))}
 	}
@@ -208,7 +208,7 @@ func FailedSteps(src source.Source) (found []Item) {
 }
 
 // HealthOfAbsent returns the state of an app of a run file that has no sidecar.
-func HealthOfAbsent(a inactiveapps.App) Health {
+func HealthOfAbsent(a apps.Inactive) Health {
 	switch {
 	case a.Prepares:
 		return Health{"", starting, "It waits for the steps of its run file: " + strings.Join(a.WaitsFor, ", ") + "."}
@@ -260,7 +260,7 @@ func Asleep(a scaledtozero.App, unknown error, now time.Time) App {
 
 // WithMissing adds rows for the apps without a sidecar: those of run files, those that were seen a short time ago, and
 // those whose calls fail. Their figures are the callers'. seen says how long ago each ran. The result is sorted.
-func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]string, edges map[traffic.Edge]traffic.Rate) []App {
+func WithMissing(rows []App, announced []apps.Inactive, seen map[string]string, edges map[traffic.Edge]traffic.Rate) []App {
 	missing := make(map[string]App)
 	for e, rate := range edges {
 		if e.To.Kind == traffic.KindApp && rate.Failing && !External(e.To.Name) {
@@ -296,7 +296,7 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 	return rows
 }
 
-func hasFailed(a inactiveapps.App) bool {
+func hasFailed(a apps.Inactive) bool {
 	if a.Restarts && a.RunEnded.IsZero() {
 		return a.History.Loops(time.Now())
 	}
@@ -305,7 +305,7 @@ func hasFailed(a inactiveapps.App) bool {
 }
 
 // noteFailedReplicas keeps an app from looking healthy after it has lost a replica of its run file.
-func (a *App) noteFailedReplicas(announced []inactiveapps.App) {
+func (a *App) noteFailedReplicas(announced []apps.Inactive) {
 	for _, ended := range announced {
 		isReplica := ended.ID == a.ID && ended.Replica > 0 && ended.RunEnded.IsZero()
 		if isReplica && hasFailed(ended) && a.Health.Tone == "ok" {

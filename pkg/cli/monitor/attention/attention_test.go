@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
@@ -184,8 +184,8 @@ func TestAWaitNeedsAttentionOnlyWhenTheStartStandsStill(t *testing.T) {
 		"the dependency does not register":       {nil, longAgo, 1},
 		"the run of an older release":            {nil, time.Time{}, 1},
 	} {
-		wait := inactiveapps.App{ID: "shop", WaitsFor: []string{"payment"}, WaitsSince: c.since}
-		items, pending := OfApps(WithMissing(c.running, []inactiveapps.App{wait}, nil, nil))
+		wait := apps.Inactive{ID: "shop", WaitsFor: []string{"payment"}, WaitsSince: c.since}
+		items, pending := OfApps(WithMissing(c.running, []apps.Inactive{wait}, nil, nil))
 		assert.Len(t, items, c.entries, name)
 		assert.Equal(t, c.entries == 0, pending, name)
 	}

@@ -1,9 +1,4 @@
-// Package inactiveapps lets "dapr run -f" announce those of its apps that have no sidecar, because they wait for others or
-// have ended, and lets other commands ask it to start one again. The notes of apps that have crashed outlive their run.
-//
-// A request carries no data, and the files have no command line and no environment. So whoever may write to the
-// registry's directory, which is only its owner, can repeat what that run has started before, and nothing else.
-package inactiveapps
+package apps
 
 import (
 	"cmp"
@@ -19,11 +14,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
+
+// This file lets "dapr run -f" announce those of its apps that have no sidecar, because they wait for others or
+// have ended, and lets other commands ask it to start one again. The notes of apps that have crashed outlive their run.
+//
+// A request carries no data, and the files have no command line and no environment. So whoever may write to the
+// registry's directory, which is only its owner, can repeat what that run has started before, and nothing else.
 
 const (
 	version = 1
@@ -35,8 +35,8 @@ const (
 // errStop is the cause of a context that AskToStop has canceled.
 var errStop = errors.New("asked to stop")
 
-// App is an app of "dapr run" that has no sidecar.
-type App struct {
+// Inactive is an app of "dapr run" that has no sidecar.
+type Inactive struct {
 	ID        string `json:"appId"`
 	Namespace string `json:"namespace"`
 	RunFile   string `json:"runFile"`
@@ -58,7 +58,7 @@ type App struct {
 	// Restarts means that its restart policy starts it again after a delay.
 	Restarts bool `json:"restarts,omitempty"`
 	// History is zero for the runs of older releases.
-	History apps.History `json:"history,omitzero"`
+	History History `json:"history,omitzero"`
 	// RunEnded is zero while the run goes on.
 	RunEnded time.Time `json:"runEnded,omitzero"`
 
@@ -66,15 +66,15 @@ type App struct {
 }
 
 // InNamespace returns the app's namespace, which is never "".
-func (a App) InNamespace() string { return cmp.Or(a.Namespace, "default") }
+func (a Inactive) InNamespace() string { return cmp.Or(a.Namespace, "default") }
 
 type note struct {
 	Version int `json:"version"`
-	App
+	Inactive
 }
 
-// Announce lists an app until withdraw is called. asked ends with ctx, or after AskToStart or AskToStop.
-func Announce(ctx context.Context, dir string, a App) (asked context.Context, withdraw func(), err error) {
+// AnnounceInactive lists an app until withdraw is called. asked ends with ctx, or after AskToStart or AskToStop.
+func AnnounceInactive(ctx context.Context, dir string, a Inactive) (asked context.Context, withdraw func(), err error) {
 	data, err := json.Marshal(note{version, a})
 	if err != nil {
 		return nil, nil, err
@@ -104,7 +104,7 @@ func Announce(ctx context.Context, dir string, a App) (asked context.Context, wi
 	return asked, withdraw, nil
 }
 
-// AskedToStop reports whether AskToStop has ended a context from Announce.
+// AskedToStop reports whether AskToStop has ended a context from AnnounceInactive.
 func AskedToStop(asked context.Context) bool { return errors.Is(context.Cause(asked), errStop) }
 
 // remove may fail: without its lock, a note does not count.
@@ -115,13 +115,13 @@ func remove(path string, release func() error) {
 	_ = release()
 }
 
-// List returns the announced apps. It removes the notes of runs that were killed, and skips those of other versions.
-func List(dir string) ([]App, error) {
+// ListInactive returns the announced apps. It removes the notes of runs that were killed, and skips those of other versions.
+func ListInactive(dir string) ([]Inactive, error) {
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the stopped apps: %w", err)
 	}
-	var all []App
+	var all []Inactive
 	for _, f := range files {
 		path, isNote := strings.CutSuffix(filepath.Join(dir, f.Name()), noteSuffix)
 		if !isNote {
@@ -140,46 +140,46 @@ func List(dir string) ([]App, error) {
 	return all, nil
 }
 
-func read(file string) (a App, ok bool) {
+func read(file string) (a Inactive, ok bool) {
 	var n note
 	data, err := atomicfile.ReadFile(file)
 	if err != nil || json.Unmarshal(data, &n) != nil || n.Version != version {
 		return a, false
 	}
 	n.path = strings.TrimSuffix(file, noteSuffix)
-	return n.App, true
+	return n.Inactive, true
 }
 
-// AskToStart asks the run to start an app from List that has ended, and returns at once. The run withdraws the note
+// AskToStart asks the run to start an app from ListInactive that has ended, and returns at once. The run withdraws the note
 // when it has seen the request.
-func (a App) AskToStart() error {
+func (a Inactive) AskToStart() error {
 	if err := process.AskByFile(a.path + requestSuffix); err != nil {
 		return fmt.Errorf(`ask "dapr run" to start %s: %w`, a.ID, err)
 	}
 	return nil
 }
 
-// AskToStop asks the run to cancel the restart of an app from List, and returns at once. The run replaces the note when
+// AskToStop asks the run to cancel the restart of an app from ListInactive, and returns at once. The run replaces the note when
 // it has seen the request.
-func (a App) AskToStop() error {
+func (a Inactive) AskToStop() error {
 	if err := process.AskByFile(a.path + cancelSuffix); err != nil {
 		return fmt.Errorf(`ask "dapr run" not to restart %s: %w`, a.ID, err)
 	}
 	return nil
 }
 
-// IsFollowedBy reports whether another result of List is a later announcement of the same replica.
-func (a App) IsFollowedBy(other App) bool {
+// IsFollowedBy reports whether another result of ListInactive is a later announcement of the same replica.
+func (a Inactive) IsFollowedBy(other Inactive) bool {
 	return other.CLIPID == a.CLIPID && other.ID == a.ID && other.Replica == a.Replica && !a.Same(other)
 }
 
-// Same reports whether two results of List are the same announcement.
-func (a App) Same(other App) bool { return a.path == other.path }
+// Same reports whether two results of ListInactive are the same announcement.
+func (a Inactive) Same(other Inactive) bool { return a.path == other.path }
 
 // EndedReplicas returns the replicas of an app that have ended while their runs go on.
-func EndedReplicas(dir, id, namespace string) ([]App, error) {
-	all, err := List(dir)
-	return slices.DeleteFunc(all, func(a App) bool {
+func EndedReplicas(dir, id, namespace string) ([]Inactive, error) {
+	all, err := ListInactive(dir)
+	return slices.DeleteFunc(all, func(a Inactive) bool {
 		sameApp := a.ID == id && a.InNamespace() == cmp.Or(namespace, "default")
 		return !sameApp || a.Replica == 0 || len(a.WaitsFor) > 0
 	}), err

@@ -1,4 +1,4 @@
-package inactiveapps_test
+package apps_test
 
 import (
 	"testing"
@@ -8,21 +8,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 )
 
 func TestACrashIsKeptForADay(t *testing.T) {
 	l := layout.Layout{Root: t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {
 		for _, namespace := range []string{"", "default", "../shop"} {
-			require.NoError(t, inactiveapps.KeepCrash(l, inactiveapps.App{ID: "orders", Namespace: namespace, ExitCode: 1}))
+			require.NoError(t, apps.KeepCrash(l, apps.Inactive{ID: "orders", Namespace: namespace, ExitCode: 1}))
 		}
 		time.Sleep(23 * time.Hour)
-		all, err := inactiveapps.All(l)
+		all, err := apps.AllInactive(l)
 		require.NoError(t, err)
 		require.Len(t, all, 2)
 		time.Sleep(2 * time.Hour)
-		all, err = inactiveapps.All(l)
+		all, err = apps.AllInactive(l)
 		require.NoError(t, err)
 		require.Empty(t, all)
 	})

@@ -1,4 +1,4 @@
-package inactiveapps
+package apps
 
 import (
 	"crypto/sha256"
@@ -21,7 +21,7 @@ const crashMemory = 24 * time.Hour
 func crashDir(l layout.Layout) string { return filepath.Join(l.Logs(), "crashes") }
 
 // KeepCrash keeps the note of an app that has crashed beyond the end of its run. It replaces an earlier one of the same replica.
-func KeepCrash(l layout.Layout, a App) error {
+func KeepCrash(l layout.Layout, a Inactive) error {
 	a.RunEnded = time.Now()
 	data, err := json.Marshal(note{version, a})
 	if err != nil {
@@ -35,12 +35,12 @@ func KeepCrash(l layout.Layout, a App) error {
 }
 
 // Crashed returns the apps of KeepCrash, and removes the notes that have expired.
-func Crashed(l layout.Layout) ([]App, error) {
+func Crashed(l layout.Layout) ([]Inactive, error) {
 	files, err := os.ReadDir(crashDir(l))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the crashed apps: %w", err)
 	}
-	var all []App
+	var all []Inactive
 	for _, f := range files {
 		path := filepath.Join(crashDir(l), f.Name())
 		a, ok := read(path)
@@ -56,7 +56,7 @@ func Crashed(l layout.Layout) ([]App, error) {
 }
 
 // ForgetCrashes removes the notes of the crashed apps that match, and returns their IDs.
-func ForgetCrashes(l layout.Layout, matches func(App) bool) (ids []string, err error) {
+func ForgetCrashes(l layout.Layout, matches func(Inactive) bool) (ids []string, err error) {
 	all, err := Crashed(l)
 	for _, a := range all {
 		if !matches(a) {
@@ -70,9 +70,9 @@ func ForgetCrashes(l layout.Layout, matches func(App) bool) (ids []string, err e
 	return ids, err
 }
 
-// All returns the apps of List and of Crashed.
-func All(l layout.Layout) ([]App, error) {
-	announced, listErr := List(l.Instances())
+// AllInactive returns the apps of ListInactive and of Crashed.
+func AllInactive(l layout.Layout) ([]Inactive, error) {
+	announced, listErr := ListInactive(l.Instances())
 	crashed, err := Crashed(l)
 	return append(announced, crashed...), errors.Join(listErr, err)
 }

@@ -1,4 +1,4 @@
-package inactiveapps
+package apps
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 // wait, and not start it again. The new error wraps sidecarapi.ErrAppNotFound. An empty appID stands for any app, and dir is
 // the registry.
 func ExplainMissing(dir string, namespace sidecarapi.Namespace, appID string, missing error) error {
-	notes, _ := List(dir) // missing is still true
+	notes, _ := ListInactive(dir) // missing is still true
 	for _, a := range notes {
 		isMeant := appID == "" || a.ID == appID
 		isExcluded := namespace.Only && a.InNamespace() != cmp.Or(namespace.Name, "default")
@@ -25,7 +25,7 @@ func ExplainMissing(dir string, namespace sidecarapi.Namespace, appID string, mi
 }
 
 // awaited names what must happen before the app starts by itself. It returns "" if the app will not.
-func (a App) awaited() string {
+func (a Inactive) awaited() string {
 	switch {
 	case a.Prepares:
 		return "the steps of its run file (" + strings.Join(a.WaitsFor, ", ") + ")"
