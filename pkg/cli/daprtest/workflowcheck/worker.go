@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process/lastlines"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -27,7 +27,7 @@ type worker struct {
 	// address is where the hub listens.
 	address string
 	command Command
-	output  lastlines.Writer
+	output  process.LastLines
 	// stop ends the command and the server. It can be repeated.
 	stop func() error
 }

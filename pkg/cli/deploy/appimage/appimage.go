@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process/lastlines"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -128,7 +128,7 @@ func (b *Builder) execute(ctx context.Context, stdout io.Writer, program string,
 	// An attestation has the time of its build, and would give the same code a new digest each time.
 	env := slices.Concat([]string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"}, b.Env)
 	cmd := lookpath.Command("", env, program, args...)
-	var output lastlines.Writer
+	var output process.LastLines
 	cmd.Stdout = cmp.Or[io.Writer](stdout, &output)
 	cmd.Stderr = &output
 	cmd.WaitDelay = time.Second // a plugin of the engine may hold the pipe open
