@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process/procinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
@@ -104,7 +104,7 @@ func checkProcesses(_ context.Context, m *Machine) ([]Finding, error) {
 			if known[pid] {
 				continue
 			}
-			if f, ok := m.ofTest(pid, procinfo.Command(pid)); ok {
+			if f, ok := m.ofTest(pid, process.CommandOf(pid)); ok {
 				found = append(found, f)
 			} else {
 				found = append(found, warn("process %d is a sidecar of %s that is not in the registry", pid, program).

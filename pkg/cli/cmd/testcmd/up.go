@@ -21,7 +21,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process/procinfo"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -62,7 +61,7 @@ services outside the test environment.`,
 				return opts.serve(cmd.Context())
 			}
 			if !cmd.Flags().Changed("parent") {
-				opts.world.Owner = procinfo.Caller(os.Getppid(), "test up")
+				opts.world.Owner = process.Caller(os.Getppid(), "test up")
 			} else if opts.world.Owner <= 0 || !process.Alive(opts.world.Owner) {
 				return cmdutil.FlagErrorf("--parent %d is not the id of a running process", opts.world.Owner)
 			}
@@ -186,7 +185,7 @@ variable, end the environments that the caller has started with "dapr test up".`
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all := [][]string{f.Env}
 			if f.Env.Get(testworld.URLEnv) == "" {
-				if all = testworld.OwnedBy(procinfo.Caller(os.Getppid(), "test down")); len(all) == 0 {
+				if all = testworld.OwnedBy(process.Caller(os.Getppid(), "test down")); len(all) == 0 {
 					return fmt.Errorf(`there is no environment to end: %s is not set, and the caller has none from "dapr test up"`, testworld.URLEnv)
 				}
 			}

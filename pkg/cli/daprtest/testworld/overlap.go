@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process/procinfo"
 )
 
 const parallelAdvice = "Tests that run in parallel cannot share an environment, because it has one clock, and a reset removes the data of all. " +
@@ -43,7 +42,7 @@ type overlapDetector struct {
 }
 
 func newOverlapDetector() *overlapDetector {
-	return &overlapDetector{alive: process.Alive, descends: procinfo.Descends, takenOverBy: make(map[int]int)}
+	return &overlapDetector{alive: process.Alive, descends: process.Descends, takenOverBy: make(map[int]int)}
 }
 
 // client is the other end of a connection. It needs no lock, because its requests come one after the other.
@@ -92,9 +91,9 @@ func (d *overlapDetector) identify(c *client, isReset bool) {
 	}
 	switch {
 	case isReset:
-		c.pid = procinfo.Client(c.fromPort, c.toPort, nil)
+		c.pid = process.ClientOf(c.fromPort, c.toPort, nil)
 	case len(candidates) > 0:
-		c.pid = procinfo.Client(c.fromPort, c.toPort, candidates)
+		c.pid = process.ClientOf(c.fromPort, c.toPort, candidates)
 	}
 }
 

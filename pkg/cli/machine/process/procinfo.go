@@ -1,11 +1,12 @@
-// Package procinfo tells how the processes of this machine are related, and which of them has opened a connection.
-package procinfo
+package process
 
 import (
 	"iter"
 	"regexp"
 	"strings"
 )
+
+// This file tells how the processes of this machine are related, and which of them has opened a connection.
 
 // maxDepth ends the search for ancestors, because Windows keeps the id of a parent that has ended, and may reuse it.
 const maxDepth = 64
@@ -29,8 +30,8 @@ func lineage(pid int) iter.Seq2[int, info] {
 	}
 }
 
-// Command returns the arguments of a process, separated by spaces, or "" if they are not known.
-func Command(pid int) string {
+// CommandOf returns the arguments of a process, separated by spaces, or "" if they are not known.
+func CommandOf(pid int) string {
 	i, _ := lookUp(pid)
 	return i.command
 }

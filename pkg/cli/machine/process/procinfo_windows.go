@@ -1,4 +1,4 @@
-package procinfo
+package process
 
 import (
 	"encoding/binary"
@@ -28,8 +28,8 @@ func lookUp(pid int) (info, bool) {
 	return i, true
 }
 
-// Client returns the process that has connected from one TCP port of this machine to another, or 0 if that is not known.
-func Client(from, to int, _ []int) int {
+// ClientOf returns the process that has connected from one TCP port of this machine to another, or 0 if that is not known.
+func ClientOf(from, to int, _ []int) int {
 	const (
 		ownerOfConnections = 4 // TCP_TABLE_OWNER_PID_CONNECTIONS
 		// The size of MIB_TCPROW_OWNER_PID, and the offsets of its fields.

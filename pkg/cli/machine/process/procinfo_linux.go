@@ -1,4 +1,4 @@
-package procinfo
+package process
 
 import (
 	"os"
@@ -19,9 +19,9 @@ func lookUp(pid int) (info, bool) {
 	return info{parent, strings.ReplaceAll(strings.TrimSuffix(string(command), "\x00"), "\x00", " ")}, err == nil
 }
 
-// Client returns the process that has connected from one TCP port of this machine to another, or 0 if that is not
+// ClientOf returns the process that has connected from one TCP port of this machine to another, or 0 if that is not
 // known. If among is not nil, it looks only at these processes, which is faster.
-func Client(from, to int, among []int) int {
+func ClientOf(from, to int, among []int) int {
 	socket := socketOf(from, to)
 	if socket == "" {
 		return 0

@@ -1,4 +1,4 @@
-package procinfo
+package process
 
 import (
 	"os"
@@ -17,9 +17,9 @@ func lookUp(pid int) (info, bool) {
 	return info{parent, strings.ReplaceAll(strings.TrimSpace(command), `\012`, "\n")}, err == nil
 }
 
-// Client returns the process that has connected from one TCP port of this machine to another, or 0 if that is not
+// ClientOf returns the process that has connected from one TCP port of this machine to another, or 0 if that is not
 // known. If among is not nil, it looks only at these processes, which is faster.
-func Client(from, _ int, among []int) int {
+func ClientOf(from, _ int, among []int) int {
 	pids := []string{"^" + strconv.Itoa(os.Getpid())} // the other end of the connection
 	for _, pid := range among {
 		pids = append(pids, strconv.Itoa(pid))

@@ -1,4 +1,4 @@
-package procinfo
+package process
 
 import (
 	"net"
@@ -49,6 +49,6 @@ func TestClient(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	from, to := conn.LocalAddr().(*net.TCPAddr).Port, l.Addr().(*net.TCPAddr).Port
-	assert.Equal(t, os.Getpid(), Client(from, to, nil))
-	assert.Zero(t, Client(from, from, nil))
+	assert.Equal(t, os.Getpid(), ClientOf(from, to, nil))
+	assert.Zero(t, ClientOf(from, from, nil))
 }
