@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
-	"github.com/hyperdapr/dapr/pkg/cli/mcpserver/manualsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/cli/redact"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -59,13 +58,13 @@ type server struct {
 	open    func(context.Context) (source.Source, error)
 	opened  atomic.Pointer[source.Source]
 	monitor traffic.Monitor
-	manual  func() manualsearch.Manual
+	manual  func() Manual
 	slots   chan struct{}
 }
 
 // New returns the server. It calls open when a tool needs the source, until that has succeeded.
 func New(open func(context.Context) (source.Source, error), o Options) *mcp.Server {
-	s := &server{Options: o, open: open, manual: sync.OnceValue(manualsearch.Load), slots: make(chan struct{}, callsAtOnce)}
+	s := &server{Options: o, open: open, manual: sync.OnceValue(LoadManual), slots: make(chan struct{}, callsAtOnce)}
 	options := &mcp.ServerOptions{Instructions: instructions, Capabilities: &mcp.ServerCapabilities{}}
 	if !o.AllowChanges {
 		options.Instructions += "\nThe server only reads. To invoke, publish, replay, restart or manage workflows, the user must start it with --allow-changes."

@@ -1,5 +1,4 @@
-// Package manualsearch searches the manual that is compiled into the program. It reads no file.
-package manualsearch
+package mcpserver
 
 import (
 	"cmp"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/hyperdapr/dapr/docs"
 )
+
+// This file searches the manual that is compiled into the program. It reads no file.
 
 // maxWords is the number of words of a query that count.
 const maxWords = 12
@@ -43,8 +44,8 @@ var (
 	directories = strings.NewReplacer("guide/", "", "reference/", "")
 )
 
-// Load divides the pages into sections.
-func Load() Manual {
+// LoadManual divides the pages into sections.
+func LoadManual() Manual {
 	searched := slices.Concat(sectionsOf("guide/*.md"), sectionsOf("reference/*.md"))
 	return Manual{all: slices.Concat(searched, sectionsOf("contributing/*.md")), searched: searched}
 }

@@ -1,4 +1,4 @@
-package manualsearch_test
+package mcpserver_test
 
 import (
 	"regexp"
@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/mcpserver/manualsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/mcpserver"
 )
 
 func TestQuestionsFindTheirSections(t *testing.T) {
-	manual := manualsearch.Load()
+	manual := mcpserver.LoadManual()
 	for question, section := range map[string]string{
 		"why did my event not arrive?":                     "guide/publish-subscribe.md#when-an-event-does-not-arrive",
 		"how do I write a saga with compensation?":         "guide/workflow-patterns.md#saga",
@@ -31,7 +31,7 @@ func TestQuestionsFindTheirSections(t *testing.T) {
 }
 
 func TestOnlyGuideAndReferenceAreSearched(t *testing.T) {
-	hits := manualsearch.Load().Search("storage formats", 1000)
+	hits := mcpserver.LoadManual().Search("storage formats", 1000)
 	require.NotEmpty(t, hits)
 	for _, hit := range hits {
 		assert.Regexp(t, "^(guide|reference)/", hit.Name)
@@ -40,7 +40,7 @@ func TestOnlyGuideAndReferenceAreSearched(t *testing.T) {
 
 // Released programs have printed such names, which an agent may have kept in its notes.
 func TestMovedSectionIsReadByItsFormerName(t *testing.T) {
-	manual := manualsearch.Load()
+	manual := mcpserver.LoadManual()
 	assert.Contains(t, manual.Read("guide/actors.md#fencing"), "### Fencing")
 	assert.NotEqual(t, manual.Read("guide/state.md"), manual.Read("reference/state.md"))
 	assert.Empty(t, manual.Read("reference/actors.md#unknown"))
@@ -48,7 +48,7 @@ func TestMovedSectionIsReadByItsFormerName(t *testing.T) {
 
 // The tool tells an agent to give the target of a link as the name of a section.
 func TestTargetsOfLinksAreRead(t *testing.T) {
-	manual := manualsearch.Load()
+	manual := mcpserver.LoadManual()
 	text := strings.Join(manual.Read("reference/cli.md"), "\n") + strings.Join(manual.Read("reference/errors.md"), "\n")
 	assert.Contains(t, text, "](reference/cli.md#cluster)", "a link within the page")
 	assert.Contains(t, text, "](reference/json-output.md)", "a link within the directory")
