@@ -10,7 +10,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
@@ -111,7 +111,7 @@ func (r *reconciler) setCABundle(ctx context.Context) bool {
 		r.log.Info("the webhook configuration has the trust anchors of this injector")
 	case err == nil && changed:
 		r.log.Info("the webhook configuration was changed; it has the trust anchors of this injector again")
-	case apiserver.Unavailable(err) && r.trusted:
+	case kubeapi.Unavailable(err) && r.trusted:
 		// The webhook must stay ready, or the pods that the API server still creates would get no sidecar.
 		return true
 	case err != nil:

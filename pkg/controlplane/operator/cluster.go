@@ -13,7 +13,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -55,11 +54,11 @@ func (c *cluster) resources(plural string) kubeapi.Objects[unstructured.Unstruct
 	return kubeapi.Of[unstructured.Unstructured](c.client, resource.Group, versions[plural], plural)
 }
 
-// configuration reads a Configuration at the start; see apiserver.Await.
+// configuration reads a Configuration at the start; see kubeapi.Await.
 func (c *cluster) configuration(ctx context.Context, p *service.Process, namespace, name string) (*resource.Configuration, error) {
 	all := kubeapi.Of[json.RawMessage](c.client, resource.Group, versions[configurations], configurations)
 	full := namespace + "/" + name
-	data, err := apiserver.Await(ctx, p, "Configuration "+full, func(ctx context.Context) (*json.RawMessage, error) {
+	data, err := kubeapi.Await(ctx, p, "Configuration "+full, func(ctx context.Context) (*json.RawMessage, error) {
 		return all.Get(ctx, namespace, name)
 	})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -40,7 +40,7 @@ func settingsFromFile(path string, given bool) settingsSource {
 }
 
 // settingsFromCluster reads a Configuration in the control plane's namespace. The first call
-// waits for it; see apiserver.Await. Without a Configuration the defaults apply.
+// waits for it; see kubeapi.Await. Without a Configuration the defaults apply.
 func settingsFromCluster(c *cluster, p *service.Process, namespace, name string) settingsSource {
 	first, full := true, namespace+"/"+name
 	read := func(ctx context.Context) (*json.RawMessage, error) { return c.configurations.Get(ctx, namespace, name) }
@@ -48,7 +48,7 @@ func settingsFromCluster(c *cluster, p *service.Process, namespace, name string)
 		var data *json.RawMessage
 		var err error
 		if first {
-			data, err = apiserver.Await(ctx, p, "Configuration "+full, read)
+			data, err = kubeapi.Await(ctx, p, "Configuration "+full, read)
 		} else {
 			data, err = read(ctx)
 		}

@@ -1,4 +1,4 @@
-package apiserver_test
+package kubeapi_test
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/apiserver"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
@@ -36,7 +36,7 @@ func TestAwaitOutlastsAnOutage(t *testing.T) {
 			back := time.Now().Add(time.Hour)
 			var health []string
 			created := false
-			got, err := apiserver.Await(t.Context(), p, "Toy a", func(ctx context.Context) (string, error) {
+			got, err := kubeapi.Await(t.Context(), p, "Toy a", func(ctx context.Context) (string, error) {
 				switch {
 				case time.Now().Before(back):
 					health = p.Health.NotReady()
@@ -68,7 +68,7 @@ func TestAwaitReturnsDecisions(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, _ := newProcess()
 			start := time.Now()
-			_, err := apiserver.Await(t.Context(), p, "Toy a", func(context.Context) (string, error) { return "", decision })
+			_, err := kubeapi.Await(t.Context(), p, "Toy a", func(context.Context) (string, error) { return "", decision })
 			require.ErrorIs(t, err, decision)
 			require.Equal(t, wait, time.Since(start))
 		})
@@ -79,7 +79,7 @@ func TestAwaitReturnsDecisions(t *testing.T) {
 func TestAwaitEndsWithItsContext(t *testing.T) {
 	p, _ := newProcess()
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := apiserver.Await(ctx, p, "Toy a", func(context.Context) (string, error) {
+	_, err := kubeapi.Await(ctx, p, "Toy a", func(context.Context) (string, error) {
 		cancel()
 		return "", syscall.ECONNREFUSED
 	})

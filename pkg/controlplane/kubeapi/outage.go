@@ -1,5 +1,4 @@
-// Package apiserver lets the services of the control plane outlast an outage of the Kubernetes API server.
-package apiserver
+package kubeapi
 
 import (
 	"context"
@@ -10,6 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
+
+// This file lets the services of the control plane outlast an outage of the Kubernetes API server.
 
 const (
 	// creationWait is how long Await waits for an object that does not exist, because Helm creates custom
