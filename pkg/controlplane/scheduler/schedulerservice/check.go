@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer/lateproxy"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
@@ -45,7 +44,7 @@ func checkPostgreSQL(ctx context.Context, args []string, env service.LookupEnv, 
 	}
 	otherData := notes[recovery.CreatedNote] != *created
 	switch {
-	case otherData && *receives && jobmove.Occupied(notes, jobs):
+	case otherData && *receives && Occupied(notes, jobs):
 		return fmt.Errorf("the database has %s of another scheduler; use another database or schema, or drop the tables dapr_scheduler_*", quantity.Count(jobs, "job"))
 	case otherData && !*receives && *created != "":
 		return errors.New("the database does not have this scheduler's jobs; name the one that has them, or a copy of it")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
@@ -82,26 +81,26 @@ func (e election) untilDone(ctx context.Context, term func(context.Context) (don
 //
 // In a rolling update, the old replicas serve until one with the flag is elected. That one does not serve from the source,
 // so no job changes during the copy.
-func (r *replica) move(ctx context.Context, source jobmove.Store, inSource, inTarget election) error {
+func (r *replica) move(ctx context.Context, source MoveStore, inSource, inTarget election) error {
 	to := r.options.moveTo
-	var mark jobmove.Mark
+	var mark MoveMark
 	send := func(ctx context.Context) (_ bool, err error) {
 		r.Log.Info(fmt.Sprintf("Moving the jobs from %s to %s", to.Other(), to))
 		var jobs int
-		if mark, jobs, err = jobmove.Send(ctx, source, r.store); err == nil {
+		if mark, jobs, err = SendJobs(ctx, source, r.store); err == nil {
 			r.Log.Info(fmt.Sprintf("Moved %s to %s", quantity.Count(jobs, "job"), to))
 		}
 		return true, err // after an error, only a new term in the source shows whether the move is committed
 	}
 	err := inSource.untilDone(ctx, func(ctx context.Context) (_ bool, err error) {
 		r.router.wait(fmt.Errorf("this scheduler is moving the jobs to %s", to))
-		if mark, err = jobmove.ReadMark(ctx, source); err == nil && mark.InUse() {
+		if mark, err = ReadMoveMark(ctx, source); err == nil && mark.InUse() {
 			err = inTarget.untilDone(ctx, send)
 		}
-		return err == nil || errors.Is(err, jobmove.ErrOccupied), err
+		return err == nil || errors.Is(err, ErrOccupied), err
 	})
 	switch {
-	case errors.Is(err, jobmove.ErrOccupied):
+	case errors.Is(err, ErrOccupied):
 		return fmt.Errorf("nothing was moved to %s, because %w; use an empty one, or start with only the store whose jobs you want", to, err)
 	case ctx.Err() != nil:
 		return nil //nolint:nilerr // the process is stopping
@@ -113,14 +112,14 @@ func (r *replica) move(ctx context.Context, source jobmove.Store, inSource, inTa
 
 // serve takes part in the store's election until ctx ends, and fails if the store does not have the current jobs.
 // source is the mark of the store from which they were moved, or the zero value.
-func (r *replica) serve(ctx context.Context, in election, source jobmove.Mark) error {
+func (r *replica) serve(ctx context.Context, in election, source MoveMark) error {
 	kind := r.options.kind()
 	err := in.untilDone(ctx, func(ctx context.Context) (bool, error) {
-		switch err := jobmove.Admit(ctx, r.store, source); {
-		case errors.Is(err, jobmove.ErrElsewhere):
+		switch err := AdmitMove(ctx, r.store, source); {
+		case errors.Is(err, ErrElsewhere):
 			r.recordOtherStore(ctx)
 			return true, fmt.Errorf("this scheduler cannot use %s: %w; %s", kind, err, r.options.moveAdvice())
-		case errors.Is(err, jobmove.ErrWrongTarget):
+		case errors.Is(err, ErrWrongTarget):
 			return true, fmt.Errorf("this scheduler cannot use %s: %w; give it the one that has received them", kind, err)
 		case err != nil:
 			return false, err

@@ -6,7 +6,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
@@ -52,7 +51,7 @@ func (r *replica) campaign(ctx context.Context) error {
 		}
 	}
 	if r.etcd == nil {
-		return r.serve(ctx, r.campaignInPostgreSQL, jobmove.Mark{})
+		return r.serve(ctx, r.campaignInPostgreSQL, MoveMark{})
 	}
 	return r.withEtcd(ctx, func(ctx context.Context, inEtcd election) error {
 		switch r.options.moveTo {
@@ -61,6 +60,6 @@ func (r *replica) campaign(ctx context.Context) error {
 		case storekind.Etcd:
 			return r.move(ctx, r.postgresql, r.campaignInPostgreSQL, inEtcd)
 		}
-		return r.serve(ctx, inEtcd, jobmove.Mark{})
+		return r.serve(ctx, inEtcd, MoveMark{})
 	})
 }

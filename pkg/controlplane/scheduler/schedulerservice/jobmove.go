@@ -1,14 +1,4 @@
-// Package jobmove moves the scheduler's jobs and notes from one store to another.
-//
-// A move has an ID, and writes three marks:
-//
-//  1. The target is marked as incoming. Then it is cleared, filled and compared with the source.
-//  2. The source is marked as left. This write commits the move.
-//  3. The target is marked as arrived.
-//
-// No scheduler serves from a store that is incoming or left, so at most one of the two is in use. An interrupted move
-// starts again if the second mark is missing, and is completed otherwise.
-package jobmove
+package schedulerservice
 
 import (
 	"context"
@@ -20,7 +10,18 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 )
 
-// markNote is the note with a store's Mark, as "STATE ID".
+// This file moves the scheduler's jobs and notes from one store to another.
+//
+// A move has an ID, and writes three marks:
+//
+//  1. The target is marked as incoming. Then it is cleared, filled and compared with the source.
+//  2. The source is marked as left. This write commits the move.
+//  3. The target is marked as arrived.
+//
+// No scheduler serves from a store that is incoming or left, so at most one of the two is in use. An interrupted move
+// starts again if the second mark is missing, and is completed otherwise.
+
+// markNote is the note with a store's MoveMark, as "STATE ID".
 const markNote = "move-v1"
 
 const incoming, left, arrived = "incoming", "left", "arrived"
@@ -35,8 +36,8 @@ var (
 	ErrWrongTarget = errors.New("the jobs were already moved, but not to this target")
 )
 
-// A Store is one in which the caller leads, and from which it does not serve.
-type Store interface {
+// A MoveStore is one in which the caller leads, and from which it does not serve.
+type MoveStore interface {
 	scheduler.Store
 	Note(ctx context.Context, key string) (string, error)
 	Notes(ctx context.Context, prefix string) (map[string]string, error)
@@ -44,29 +45,29 @@ type Store interface {
 	DeleteNotes(ctx context.Context, prefix string) error
 }
 
-// A sealer is a Store that older releases can open. These ignore marks, so it must lock them out in another way.
+// A sealer is a MoveStore that older releases can open. These ignore marks, so it must lock them out in another way.
 type sealer interface {
 	SetSeal(ctx context.Context, sealed bool, note, value string) error
 }
 
-// A Mark is a store's part in its last move. The zero value means that the store was never part of one.
-type Mark struct{ state, id string }
+// A MoveMark is a store's part in its last move. The zero value means that the store was never part of one.
+type MoveMark struct{ state, id string }
 
-func parseMark(note string) Mark {
+func parseMark(note string) MoveMark {
 	state, id, _ := strings.Cut(note, " ")
-	return Mark{state, id}
+	return MoveMark{state, id}
 }
 
-// ReadMark returns the Mark of a store.
-func ReadMark(ctx context.Context, s Store) (Mark, error) {
+// ReadMoveMark returns the MoveMark of a store.
+func ReadMoveMark(ctx context.Context, s MoveStore) (MoveMark, error) {
 	note, err := s.Note(ctx, markNote)
 	return parseMark(note), err
 }
 
 // InUse reports whether the store's jobs are the current ones.
-func (m Mark) InUse() bool { return m.state == "" || m.state == arrived }
+func (m MoveMark) InUse() bool { return m.state == "" || m.state == arrived }
 
-func (m Mark) write(ctx context.Context, s Store) error {
+func (m MoveMark) write(ctx context.Context, s MoveStore) error {
 	note := m.state + " " + m.id
 	if s, ok := s.(sealer); ok {
 		return s.SetSeal(ctx, !m.InUse(), markNote, note)
@@ -74,43 +75,43 @@ func (m Mark) write(ctx context.Context, s Store) error {
 	return s.SetNote(ctx, markNote, note)
 }
 
-// Occupied reports whether Send would refuse a target with these notes and this number of jobs.
+// Occupied reports whether SendJobs would refuse a target with these notes and this number of jobs.
 func Occupied(notes map[string]string, jobs int) bool {
 	return jobs > 0 && parseMark(notes[markNote]).InUse()
 }
 
-// Send moves everything from a source that is in use. It returns the source's new Mark, with which Admit completes the
+// SendJobs moves everything from a source that is in use. It returns the source's new MoveMark, with which AdmitMove completes the
 // move, and the number of jobs.
-func Send(ctx context.Context, source, target Store) (Mark, int, error) {
+func SendJobs(ctx context.Context, source, target MoveStore) (MoveMark, int, error) {
 	old, err := list(ctx, target)
 	if err != nil {
-		return Mark{}, 0, err
+		return MoveMark{}, 0, err
 	}
 	if Occupied(old.notes, len(old.keys)) {
-		return Mark{}, 0, ErrOccupied
+		return MoveMark{}, 0, ErrOccupied
 	}
 	id := rand.Text()
-	if err := (Mark{incoming, id}).write(ctx, target); err != nil {
-		return Mark{}, 0, err
+	if err := (MoveMark{incoming, id}).write(ctx, target); err != nil {
+		return MoveMark{}, 0, err
 	}
 	if err := old.deleteFrom(ctx, target); err != nil {
-		return Mark{}, 0, err
+		return MoveMark{}, 0, err
 	}
 	jobs, err := copyJobs(ctx, source, target)
 	if err != nil {
-		return Mark{}, 0, err
+		return MoveMark{}, 0, err
 	}
 	if err := copyNotes(ctx, source, target); err != nil {
-		return Mark{}, 0, err
+		return MoveMark{}, 0, err
 	}
-	mark := Mark{left, id}
+	mark := MoveMark{left, id}
 	return mark, jobs, mark.write(ctx, source)
 }
 
-// Admit returns nil if a leader may serve from a store. other is the Mark of the store from which the jobs are to come,
+// AdmitMove returns nil if a leader may serve from a store. other is the MoveMark of the store from which the jobs are to come,
 // which must not be in use, or the zero value if no move was asked for.
-func Admit(ctx context.Context, s Store, other Mark) error {
-	own, err := ReadMark(ctx, s)
+func AdmitMove(ctx context.Context, s MoveStore, other MoveMark) error {
+	own, err := ReadMoveMark(ctx, s)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read the note %s: %w", markNote, err)
@@ -122,5 +123,5 @@ func Admit(ctx context.Context, s Store, other Mark) error {
 		return ErrElsewhere
 	}
 	// The move has stopped before its third mark. Both stores have the same jobs, so it can end in either direction.
-	return Mark{arrived, own.id}.write(ctx, s)
+	return MoveMark{arrived, own.id}.write(ctx, s)
 }

@@ -1,4 +1,4 @@
-package jobmove
+package schedulerservice
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ type contents struct {
 	notes map[string]string
 }
 
-func list(ctx context.Context, s Store) (c contents, err error) {
+func list(ctx context.Context, s MoveStore) (c contents, err error) {
 	if c.notes, err = s.Notes(ctx, ""); err != nil {
 		return c, err
 	}
@@ -27,7 +27,7 @@ func list(ctx context.Context, s Store) (c contents, err error) {
 }
 
 // deleteFrom deletes everything but the mark.
-func (c contents) deleteFrom(ctx context.Context, s Store) error {
+func (c contents) deleteFrom(ctx context.Context, s MoveStore) error {
 	for key := range c.notes {
 		if key == markNote {
 			continue
@@ -46,7 +46,7 @@ func (c contents) deleteFrom(ctx context.Context, s Store) error {
 }
 
 // copyNotes also copies the note that identifies the data, so sidecars do not take the move for a loss.
-func copyNotes(ctx context.Context, source, target Store) error {
+func copyNotes(ctx context.Context, source, target MoveStore) error {
 	notes, err := source.Notes(ctx, "")
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func copyNotes(ctx context.Context, source, target Store) error {
 }
 
 // copyJobs fills an empty target, reads it back, and returns the number of jobs.
-func copyJobs(ctx context.Context, source, target Store) (int, error) {
+func copyJobs(ctx context.Context, source, target MoveStore) (int, error) {
 	sent := checksum{seed: maphash.MakeSeed()}
 	stored := sent
 	b := batch{store: target}
@@ -97,9 +97,9 @@ func (c *checksum) add(key, value []byte) {
 	c.sum += maphash.Comparable(c.seed, [2]string{string(key), string(value)})
 }
 
-// A batch collects changes up to the limits of Store.Apply.
+// A batch collects changes up to the limits of MoveStore.Apply.
 type batch struct {
-	store   Store
+	store   MoveStore
 	changes []scheduler.Change
 	size    int
 }

@@ -1,4 +1,4 @@
-package jobmove_test
+package schedulerservice_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice/jobmove"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
 )
 
@@ -18,7 +18,7 @@ var errKilled = errors.New("killed")
 
 // mortal fails all writes after a number of them.
 type mortal struct {
-	jobmove.Store
+	schedulerservice.MoveStore
 	writes *int
 }
 
@@ -38,26 +38,26 @@ func (m mortal) Apply(ctx context.Context, changes []scheduler.Change) error {
 	if len(changes) > scheduler.MaxBatchChanges || size > scheduler.MaxBatchSize {
 		return scheduler.ErrTooLarge
 	}
-	return m.write(func() error { return m.Store.Apply(ctx, changes) })
+	return m.write(func() error { return m.MoveStore.Apply(ctx, changes) })
 }
 
 func (m mortal) SetNote(ctx context.Context, key, value string) error {
-	return m.write(func() error { return m.Store.SetNote(ctx, key, value) })
+	return m.write(func() error { return m.MoveStore.SetNote(ctx, key, value) })
 }
 
 func (m mortal) DeleteNotes(ctx context.Context, prefix string) error {
-	return m.write(func() error { return m.Store.DeleteNotes(ctx, prefix) })
+	return m.write(func() error { return m.MoveStore.DeleteNotes(ctx, prefix) })
 }
 
-func move(ctx context.Context, source, target jobmove.Store) error {
-	mark, err := jobmove.ReadMark(ctx, source)
+func move(ctx context.Context, source, target schedulerservice.MoveStore) error {
+	mark, err := schedulerservice.ReadMoveMark(ctx, source)
 	if err == nil && mark.InUse() {
-		mark, _, err = jobmove.Send(ctx, source, target)
+		mark, _, err = schedulerservice.SendJobs(ctx, source, target)
 	}
 	if err != nil {
 		return err
 	}
-	return jobmove.Admit(ctx, target, mark)
+	return schedulerservice.AdmitMove(ctx, target, mark)
 }
 
 func filled(t *testing.T, jobs, size int) *storetest.Memory {
@@ -71,7 +71,7 @@ func filled(t *testing.T, jobs, size int) *storetest.Memory {
 }
 
 // data returns all jobs and notes but the mark.
-func data(t *testing.T, s jobmove.Store) map[string]string {
+func data(t *testing.T, s schedulerservice.MoveStore) map[string]string {
 	t.Helper()
 	all, err := s.Notes(t.Context(), "")
 	require.NoError(t, err)
@@ -101,13 +101,13 @@ func TestAMoveThatIsKilledAtAnyWriteEndsInEitherDirection(t *testing.T) {
 			return
 		}
 		require.ErrorIs(t, err, errKilled)
-		require.ErrorIs(t, jobmove.Admit(ctx, target, jobmove.Mark{}), jobmove.ErrElsewhere, limit)
+		require.ErrorIs(t, schedulerservice.AdmitMove(ctx, target, schedulerservice.MoveMark{}), schedulerservice.ErrElsewhere, limit)
 		for _, stores := range [][2]*storetest.Memory{{source, target}, {target, source}} {
 			from, to := stores[0].Clone(), stores[1].Clone()
 			require.NoError(t, move(ctx, from, to), limit)
 			require.Equal(t, want, data(t, to), limit)
-			require.NoError(t, jobmove.Admit(ctx, to, jobmove.Mark{}), limit)
-			require.ErrorIs(t, jobmove.Admit(ctx, from, jobmove.Mark{}), jobmove.ErrElsewhere, limit)
+			require.NoError(t, schedulerservice.AdmitMove(ctx, to, schedulerservice.MoveMark{}), limit)
+			require.ErrorIs(t, schedulerservice.AdmitMove(ctx, from, schedulerservice.MoveMark{}), schedulerservice.ErrElsewhere, limit)
 		}
 	}
 }
@@ -117,25 +117,25 @@ func TestLargeJobsStayWithinTheLimitOfABatch(t *testing.T) {
 }
 
 func TestAMoveNeverOverwritesJobsInUse(t *testing.T) {
-	require.ErrorIs(t, move(t.Context(), mortal{filled(t, 2, 1), new(0)}, mortal{filled(t, 1, 1), new(0)}), jobmove.ErrOccupied)
+	require.ErrorIs(t, move(t.Context(), mortal{filled(t, 2, 1), new(0)}, mortal{filled(t, 1, 1), new(0)}), schedulerservice.ErrOccupied)
 }
 
 func TestJobsLeaveOnlyOnce(t *testing.T) {
 	source := filled(t, 2, 1)
 	require.NoError(t, move(t.Context(), source, storetest.NewMemory()))
-	require.ErrorIs(t, move(t.Context(), source, storetest.NewMemory()), jobmove.ErrWrongTarget)
+	require.ErrorIs(t, move(t.Context(), source, storetest.NewMemory()), schedulerservice.ErrWrongTarget)
 }
 
 // corrupting changes a job of each batch.
-type corrupting struct{ jobmove.Store }
+type corrupting struct{ schedulerservice.MoveStore }
 
 func (c corrupting) Apply(ctx context.Context, changes []scheduler.Change) error {
 	changes[0].Value = []byte("?")
-	return c.Store.Apply(ctx, changes)
+	return c.MoveStore.Apply(ctx, changes)
 }
 
 func TestABadCopyLeavesTheSourceInUse(t *testing.T) {
 	source := filled(t, 2, 1)
 	require.ErrorContains(t, move(t.Context(), source, corrupting{storetest.NewMemory()}), "the copy differs")
-	require.NoError(t, jobmove.Admit(t.Context(), source, jobmove.Mark{}))
+	require.NoError(t, schedulerservice.AdmitMove(t.Context(), source, schedulerservice.MoveMark{}))
 }
