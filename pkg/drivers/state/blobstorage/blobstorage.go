@@ -18,7 +18,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
 
@@ -89,7 +89,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	own := *r
 	own.Metadata = maps.Clone(r.Metadata) // the driver deletes entries, while other writes of the request read them
 	var response *http.Response
-	ctx, attempts := azureretry.Watch(ctx, s.settings.RetryCount)
+	ctx, attempts := azureclient.WatchRetries(ctx, s.settings.RetryCount)
 	err := s.libraryStore.Set(policy.WithCaptureResponse(ctx, &response), &own)
 	return attempts.Result(conflict(err, response, r.HasETag()))
 }
@@ -97,7 +97,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 // Delete implements state.Store.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	var response *http.Response
-	ctx, attempts := azureretry.Watch(ctx, s.settings.RetryCount)
+	ctx, attempts := azureclient.WatchRetries(ctx, s.settings.RetryCount)
 	err := s.libraryStore.Delete(policy.WithCaptureResponse(ctx, &response), r)
 	return attempts.Result(conflict(err, response, r.HasETag()))
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient/azureretry"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
@@ -75,7 +75,7 @@ func (s store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse
 
 // Delete implements state.Store.
 func (s store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	ctx, attempts := azureretry.Watch(ctx, 0)
+	ctx, attempts := azureclient.WatchRetries(ctx, 0)
 	err := s.StateStore.Delete(ctx, &state.DeleteRequest{Key: stored(r.Key), ETag: r.ETag})
 	if conflict, ok := errors.AsType[*state.ETagError](err); ok && !isConflict(conflict.Unwrap()) {
 		return conflict.Unwrap()
@@ -103,7 +103,7 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 			return state.NewETagError(state.ETagMismatch, nil)
 		}
 	}
-	ctx, attempts := azureretry.Watch(ctx, 0)
+	ctx, attempts := azureclient.WatchRetries(ctx, 0)
 	err := attempts.Result(write(ctx, driver.EncodeText(*r)))
 	// The documented limit for a key is both 1024 characters and 1 KiB. So the server decides about those in between.
 	longKey := len(utf16.Encode([]rune(stored(r.Key)))) > 512

@@ -1,5 +1,4 @@
-// Package azureretry finds the attempts of a write that Azure's clients repeat although they may have taken effect.
-package azureretry
+package azureclient
 
 import (
 	"context"
@@ -12,9 +11,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/watchhttp"
 )
 
-// Watch returns a context in which a client retries as it does by default, and the record of its attempts. retries
+// This file finds the attempts of a write that Azure's clients repeat although they may have taken effect.
+
+// WatchRetries returns a context in which a client retries as it does by default, and the record of its attempts. retries
 // is policy.RetryOptions.MaxRetries, which the context overrides. A silent server ends an attempt.
-func Watch(ctx context.Context, retries int32) (context.Context, *driver.UnconfirmedWrite) {
+func WatchRetries(ctx context.Context, retries int32) (context.Context, *driver.UnconfirmedWrite) {
 	w := new(driver.UnconfirmedWrite)
 	return policy.WithRetryOptions(watchhttp.Context(ctx), policy.RetryOptions{MaxRetries: retries, ShouldRetry: func(response *http.Response, err error) bool {
 		lost := IsLost(response, err)
