@@ -16,7 +16,6 @@ import (
 	kit "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
@@ -95,7 +94,7 @@ func (m *mySQL) close() error {
 // leaveStaleServer makes the next statement connect again if the error calls for that.
 func (m *mySQL) leaveStaleServer(err error) {
 	if mysqlpool.Stale(err) {
-		staleconn.DropIdle(m.pool, m.maxIdle)
+		conns.DropIdle(m.pool, m.maxIdle)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/network/idleconn"
 )
@@ -79,7 +79,7 @@ func (p *Pool) dialWithLimits(config *pgconn.Config, hasTimeout bool) {
 			return nil, err
 		}
 		if !unlimited {
-			conn = staleconn.LimitFirstAnswer(conn, firstResponse)
+			conn = conns.LimitFirstAnswer(conn, firstResponse)
 		}
 		return p.connections.Add(conn), nil
 	}
@@ -114,7 +114,7 @@ func isUsable(ctx context.Context, c *pgx.Conn) bool {
 	}
 	checker, err := idleconn.New(socket)
 	if err != nil {
-		return !errors.Is(err, staleconn.ErrStale)
+		return !errors.Is(err, conns.ErrStale)
 	}
 	return !idleconn.Supported || checker.Quiet()
 }

@@ -25,7 +25,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
@@ -48,7 +47,7 @@ type Pool struct {
 	risks  *serverrisk.Watcher
 
 	timeout     time.Duration
-	connections staleconn.Group
+	connections conns.Group
 	readers     chan struct{} // the slots of Read
 
 	// refused says that a server has refused a write since the connections were last replaced, which reconnects limits.

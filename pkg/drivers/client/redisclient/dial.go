@@ -16,7 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 )
 
@@ -28,7 +28,7 @@ const (
 
 // dialer returns the function that opens connections. Unlike with that of go-redis, the pool notices when an idle
 // connection has gone silent, or the server has closed one with TLS. A command that is sent only once would fail on it.
-func dialer(o *redis.UniversalOptions, group *staleconn.Group) func(context.Context, string, string) (net.Conn, error) {
+func dialer(o *redis.UniversalOptions, group *conns.Group) func(context.Context, string, string) (net.Conn, error) {
 	timeout := cmp.Or(o.DialTimeout, defaultDialTimeout)
 	plain := func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := deadpeer.Dialer(timeout).DialContext(ctx, network, address)

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 )
 
 // A hosted cluster announces its shards by IP address, and its certificate has only names.
@@ -34,7 +34,7 @@ func TestAnAnnouncedAddressMayHaveTheCertificateOfRedisHost(t *testing.T) {
 
 	dial := func(redisHost, address string, roots *x509.CertPool) error {
 		o := &redis.UniversalOptions{Addrs: []string{redisHost}, TLSConfig: &tls.Config{RootCAs: roots}}
-		conn, err := dialer(o, new(staleconn.Group))(t.Context(), "tcp", address)
+		conn, err := dialer(o, new(conns.Group))(t.Context(), "tcp", address)
 		if err != nil {
 			return err
 		}

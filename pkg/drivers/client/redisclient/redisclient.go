@@ -21,7 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -33,7 +33,7 @@ type Client struct {
 	// Settings holds the connection options from the component's metadata.
 	Settings library.Settings
 
-	connections staleconn.Group
+	connections conns.Group
 	gates       *gates
 	risks       *serverrisk.Watcher
 }

@@ -10,7 +10,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/gocql/gocql"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 )
 
@@ -76,5 +76,5 @@ func (dialer) DialContext(ctx context.Context, network, address string) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	return staleconn.LimitAnswers(conn, deadpeer.Limit), nil
+	return conns.LimitAnswers(conn, deadpeer.Limit), nil
 }

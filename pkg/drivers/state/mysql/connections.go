@@ -4,7 +4,7 @@ import (
 	"context"
 	"database/sql"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 )
 
 // maxInFlight keeps a burst in one sidecar from taking all connections of the server, which has 151 by default.
@@ -25,8 +25,8 @@ func (s *Store) reclaimIdle() (open int) {
 }
 
 func (s *Store) dropIdle() {
-	staleconn.DropIdle(s.db, 0)
-	staleconn.DropIdle(s.forTx, 0)
+	conns.DropIdle(s.db, 0)
+	conns.DropIdle(s.forTx, 0)
 }
 
 // query calls scan for each row of a query outside a transaction.

@@ -7,7 +7,7 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -19,8 +19,8 @@ var notPrimary = []int32{976, 978, 983, 3906}
 // leaveReplica returns the error of a write. If the server is no longer the primary, the next one connects again.
 func (s *store) leaveReplica(err error) error {
 	if refusal, ok := errors.AsType[mssql.Error](err); ok && slices.Contains(notPrimary, refusal.Number) {
-		staleconn.DropIdle(s.writes, 0)
-		staleconn.DropIdle(s.locks, 0)
+		conns.DropIdle(s.writes, 0)
+		conns.DropIdle(s.locks, 0)
 	}
 	return err
 }

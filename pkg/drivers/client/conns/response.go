@@ -1,4 +1,4 @@
-package staleconn
+package conns
 
 import (
 	"errors"

@@ -1,7 +1,4 @@
-// Package staleconn takes connections out of use that are alive and useless: their server hangs, or is no longer the
-// primary. TCP notices neither, and a pool would find out one failed request at a time, or never. A new connection
-// looks the name up again, and so finds the server that has taken over.
-package staleconn
+package conns
 
 import (
 	"database/sql"
@@ -11,6 +8,10 @@ import (
 	"syscall"
 	"time"
 )
+
+// This file takes connections out of use that are alive and useless: their server hangs, or is no longer the
+// primary. TCP notices neither, and a pool would find out one failed request at a time, or never. A new connection
+// looks the name up again, and so finds the server that has taken over.
 
 // suspectAfter is how long a request must have waited before its failure casts doubt on the server. It keeps a caller
 // that leaves early from emptying the pool.

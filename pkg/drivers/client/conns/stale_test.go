@@ -1,4 +1,4 @@
-package staleconn_test
+package conns_test
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/staleconn"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 )
 
 // connect returns a connection to a server that responds to each byte after that many seconds.
@@ -43,12 +43,12 @@ func ask(conn net.Conn, seconds byte) error {
 
 func stale(conn net.Conn) bool {
 	_, err := conn.(syscall.Conn).SyscallConn()
-	return errors.Is(err, staleconn.ErrStale)
+	return errors.Is(err, conns.ErrStale)
 }
 
 func TestGroup(t *testing.T) {
 	t.Parallel()
-	var g staleconn.Group
+	var g conns.Group
 	add := func() net.Conn {
 		time.Sleep(20 * time.Millisecond) // the clock of Windows is coarse
 		return g.Add(connect(t))
@@ -75,8 +75,8 @@ func TestGroup(t *testing.T) {
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, hangs = 4 * time.Second, "the server has not responded within 4s"
-		require.ErrorContains(t, ask(staleconn.LimitFirstAnswer(connect(t), limit), 5), hangs)
-		first, all := staleconn.LimitFirstAnswer(connect(t), limit), staleconn.LimitAnswers(connect(t), limit)
+		require.ErrorContains(t, ask(conns.LimitFirstAnswer(connect(t), limit), 5), hangs)
+		first, all := conns.LimitFirstAnswer(connect(t), limit), conns.LimitAnswers(connect(t), limit)
 		for range 2 {
 			require.NoError(t, errors.Join(ask(first, 3), ask(all, 3)))
 			time.Sleep(time.Hour)
