@@ -50,8 +50,8 @@ type Gate struct {
 	refusedAt time.Time
 }
 
-// New returns a gate without a limit.
-func New(pool Pool) *Gate {
+// NewGate returns a gate without a limit.
+func NewGate(pool Pool) *Gate {
 	return &Gate{pool: pool, warning: rate.Sometimes{Interval: warningInterval}}
 }
 

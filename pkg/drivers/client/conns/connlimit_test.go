@@ -27,7 +27,7 @@ type pool struct {
 
 func newPool(allowed int) *pool {
 	p := &pool{allowed: allowed}
-	p.Gate = conns.New(conns.Pool{
+	p.Gate = conns.NewGate(conns.Pool{
 		Refused: func(err error) bool { return errors.Is(err, errFull) },
 		Warnf:   func(string, ...any) { p.warnings++ },
 		Open: func() int {

@@ -12,7 +12,7 @@ import (
 
 // NewGate returns the gate for the calls of a component. It calls open after each refusal, to count the connections.
 func NewGate(log logger.Logger, open func() int) *conns.Gate {
-	return conns.New(conns.Pool{
+	return conns.NewGate(conns.Pool{
 		Refused: isFull, Open: open, Warnf: log.Warnf, Remedy: "raise the server's max_connections or max_user_connections",
 	})
 }

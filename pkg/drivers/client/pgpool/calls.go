@@ -21,7 +21,7 @@ import (
 const tooManyConnections, protocolViolation = "53300", "08P01"
 
 func (p *Pool) newGate(log logger.Logger) *conns.Gate {
-	return conns.New(conns.Pool{
+	return conns.NewGate(conns.Pool{
 		Refused: isFull, Open: func() int { return int(p.pool.Stat().TotalConns()) },
 		Warnf: log.Warnf, Remedy: "lower maxConns in the component, or raise the server's connection limit",
 	})

@@ -46,7 +46,7 @@ func (c *Client) MaxInFlight() (commands int) {
 // add makes the commands for a server wait for its open connections while it refuses new ones.
 func (g *gates) add(server *redis.Client) {
 	open := func() int { return int(server.PoolStats().TotalConns) }
-	gate := conns.New(conns.Pool{
+	gate := conns.NewGate(conns.Pool{
 		Refused: func(err error) bool { return errors.Is(err, errFull) },
 		Open:    open,
 		Warnf:   g.warnf, Remedy: "lower poolSize in the component, or raise the server's maxclients",

@@ -20,7 +20,7 @@ import (
 	"github.com/gocql/gocql"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
@@ -39,7 +39,7 @@ type store struct {
 	driver.KeyRule
 	driver.OneByOne // the requests share connections; a batch across partitions would only load its coordinator
 
-	sessions *reopen.Client[*gocql.Session]
+	sessions *conns.Reopening[*gocql.Session]
 	table    string // with its keyspace
 	// completeRead is the level for lists of keys, exports, imports and re-encryption.
 	completeRead gocql.Consistency
@@ -61,7 +61,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
-	if s.sessions, err = reopen.New(cluster.CreateSession, (*gocql.Session).Close); err != nil {
+	if s.sessions, err = conns.NewReopening(cluster.CreateSession, (*gocql.Session).Close); err != nil {
 		return err
 	}
 	s.table = c.Keyspace + "." + c.Table

@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/conns/reopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 )
 
 type store struct {
@@ -21,7 +21,7 @@ type store struct {
 	driver.OneByOne
 
 	log       logger.Logger
-	connected *reopen.Client[*servers]
+	connected *conns.Reopening[*servers]
 	pager     driver.KeyPager
 }
 
@@ -34,7 +34,7 @@ func New(log logger.Logger) state.Store {
 
 // Init implements state.Store.
 func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
-	s.connected, err = reopen.New(func() (*servers, error) {
+	s.connected, err = conns.NewReopening(func() (*servers, error) {
 		d := library.NewMemCacheStateStore(s.log)
 		if err := d.Init(context.WithoutCancel(ctx), md); err != nil {
 			_ = d.Close()

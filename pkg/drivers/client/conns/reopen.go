@@ -1,6 +1,4 @@
-// Package reopen replaces a client that has lost its servers. Some libraries look up the names of their servers only
-// once, so only a new client finds a new address.
-package reopen
+package conns
 
 import (
 	"context"
@@ -9,11 +7,14 @@ import (
 	"time"
 )
 
+// This file replaces a client that has lost its servers. Some libraries look up the names of their servers only
+// once, so only a new client finds a new address.
+
 // pause is the time after a failed attempt to open a client in which there is no other.
 const pause = time.Second
 
-// Client holds the current client of a library. It is safe for concurrent use.
-type Client[T any] struct {
+// Reopening holds the current client of a library. It is safe for concurrent use.
+type Reopening[T any] struct {
 	open    func() (T, error)
 	discard func(T)
 	current atomic.Pointer[T]
@@ -23,20 +24,20 @@ type Client[T any] struct {
 	failed time.Time // the end of the last attempt that has failed
 }
 
-// New calls open for the first client. discard closes a client, which calls may still use.
-func New[T any](open func() (T, error), discard func(T)) (*Client[T], error) {
+// NewReopening calls open for the first client. discard closes a client, which calls may still use.
+func NewReopening[T any](open func() (T, error), discard func(T)) (*Reopening[T], error) {
 	first, err := open()
 	if err != nil {
 		return nil, err
 	}
-	c := &Client[T]{open: open, discard: discard}
+	c := &Reopening[T]{open: open, discard: discard}
 	c.current.Store(&first)
 	return c, nil
 }
 
 // Do calls f with the current client. If lost is true for its error, Do opens a new client and calls f once more. If no
 // client can be opened, or ctx has ended, it returns the first error.
-func (c *Client[T]) Do(ctx context.Context, lost func(error) bool, f func(T) error) error {
+func (c *Reopening[T]) Do(ctx context.Context, lost func(error) bool, f func(T) error) error {
 	used := c.current.Load()
 	err := f(*used)
 	if err == nil || !lost(err) {
@@ -50,7 +51,7 @@ func (c *Client[T]) Do(ctx context.Context, lost func(error) bool, f func(T) err
 }
 
 // replace reports whether there is a newer client than the used one. Calls that fail together share one attempt.
-func (c *Client[T]) replace(used *T) bool {
+func (c *Reopening[T]) replace(used *T) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current.Load() != used {
@@ -70,7 +71,7 @@ func (c *Client[T]) replace(used *T) bool {
 }
 
 // Close discards the current client. It waits for one that is being opened.
-func (c *Client[T]) Close() {
+func (c *Reopening[T]) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
