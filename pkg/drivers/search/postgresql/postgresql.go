@@ -19,7 +19,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool/pgschema"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -43,7 +42,7 @@ const (
 type settings struct {
 	pgpool.Settings `mapstructure:",squash"`
 
-	TablePrefix pgschema.Prefix `mapstructure:"tablePrefix"`
+	TablePrefix pgpool.TablePrefix `mapstructure:"tablePrefix"`
 }
 
 type store struct {
@@ -92,11 +91,11 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 		return err
 	}
 	s.pool.WarnOfLoss(ctx, "")
-	documents := pgschema.Format{Name: "search", Version: sqlsearch.Version, Oldest: sqlsearch.LegacyVersion, Schema: s.names.Replace(schema)}
-	if err := pgschema.Prepare(ctx, s.pool, prefix, documents); err != nil {
+	documents := pgpool.TableFormat{Name: "search", Version: sqlsearch.Version, Oldest: sqlsearch.LegacyVersion, Schema: s.names.Replace(schema)}
+	if err := pgpool.PrepareTables(ctx, s.pool, prefix, documents); err != nil {
 		return err
 	}
-	err = pgschema.Prepare(ctx, s.pool, prefix, pgschema.Format{Name: "inverted index", Version: 1, Schema: invertedSchema(s.names)})
+	err = pgpool.PrepareTables(ctx, s.pool, prefix, pgpool.TableFormat{Name: "inverted index", Version: 1, Schema: invertedSchema(s.names)})
 	if code := pgpool.Code(err); err != nil && code != insufficientPrivilege && code != readOnlyTransaction {
 		return err
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool/pgschema"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -35,9 +34,9 @@ const (
 type settings struct {
 	pgpool.Settings `mapstructure:",squash"`
 
-	TablePrefix pgschema.Prefix `mapstructure:"tablePrefix"`
-	Index       string          `mapstructure:"index"`
-	EfSearch    int             `mapstructure:"efSearch"`
+	TablePrefix pgpool.TablePrefix `mapstructure:"tablePrefix"`
+	Index       string             `mapstructure:"index"`
+	EfSearch    int                `mapstructure:"efSearch"`
 }
 
 type store struct {
@@ -81,7 +80,7 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 		return err
 	}
 	s.pool.WarnOfLoss(ctx, "")
-	if err := pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format()); err != nil {
+	if err := pgpool.PrepareTables(ctx, s.pool, s.settings.TablePrefix, s.format()); err != nil {
 		return err
 	}
 	s.sweeper = retrieval.StartSweeper(ctx, s.log, "free the space of deleted vectors", s.sweep)

@@ -7,11 +7,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool/pgschema"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 )
 
-func (s *store) format() pgschema.Format {
-	return pgschema.Format{Name: "vector", Version: 1, Before: prepareExtension, Schema: "CREATE TABLE " + s.table("collections") + ` (
+func (s *store) format() pgpool.TableFormat {
+	return pgpool.TableFormat{Name: "vector", Version: 1, Before: prepareExtension, Schema: "CREATE TABLE " + s.table("collections") + ` (
 		n bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text NOT NULL UNIQUE,
 		dimensions integer NOT NULL, metric integer NOT NULL, indexed boolean NOT NULL)`}
 }

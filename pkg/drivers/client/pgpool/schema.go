@@ -1,5 +1,4 @@
-// Package pgschema creates and checks the tables of a search or vector store in PostgreSQL.
-package pgschema
+package pgpool
 
 import (
 	"context"
@@ -7,9 +6,9 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 )
+
+// This file creates and checks the tables of a search or vector store in PostgreSQL.
 
 const (
 	// maxPrefixBytes leaves room for the names of tables, because PostgreSQL cuts a name after 63 bytes.
@@ -18,22 +17,22 @@ const (
 	lock int64 = 0x64617072_73746f72
 )
 
-// Prefix is the setting tablePrefix. It may begin with a schema.
-type Prefix string
+// TablePrefix is the setting tablePrefix. It may begin with a schema.
+type TablePrefix string
 
 // Check returns an error if the prefix is too long.
-func (p Prefix) Check() error {
-	if parts := pgpool.Table(string(p) + "0"); len(parts[len(parts)-1]) > maxPrefixBytes+1 {
+func (p TablePrefix) Check() error {
+	if parts := Table(string(p) + "0"); len(parts[len(parts)-1]) > maxPrefixBytes+1 {
 		return fmt.Errorf("tablePrefix is %q: use at most %d bytes after the schema", p, maxPrefixBytes)
 	}
 	return nil
 }
 
 // Table returns the quoted name of a table.
-func (p Prefix) Table(name string) string { return pgpool.Table(string(p) + name).Sanitize() }
+func (p TablePrefix) Table(name string) string { return Table(string(p) + name).Sanitize() }
 
-// Format describes the tables of one kind of store. Stores of different kinds can share a prefix.
-type Format struct {
+// TableFormat describes the tables of one kind of store. Stores of different kinds can share a prefix.
+type TableFormat struct {
 	// Name and Version are stored in the table "formats". Tables with another version are refused.
 	Name    string
 	Version int
@@ -45,9 +44,9 @@ type Format struct {
 	Before func(context.Context, pgx.Tx) error
 }
 
-// Prepare creates the tables, or checks their version. It writes nothing if they exist, so it then needs no right to
+// PrepareTables creates the tables, or checks their version. It writes nothing if they exist, so it then needs no right to
 // create tables, and also works on a standby.
-func Prepare(ctx context.Context, pool *pgpool.Pool, prefix Prefix, f Format) error {
+func PrepareTables(ctx context.Context, pool *Pool, prefix TablePrefix, f TableFormat) error {
 	ctx, cancel := pool.Limit(ctx)
 	defer cancel()
 	// At a higher level, the transaction would not see what was created while it waited for the lock.
@@ -64,7 +63,7 @@ func Prepare(ctx context.Context, pool *pgpool.Pool, prefix Prefix, f Format) er
 	})
 }
 
-func (f Format) prepare(ctx context.Context, tx pgx.Tx, formats string) error {
+func (f TableFormat) prepare(ctx context.Context, tx pgx.Tx, formats string) error {
 	var exists bool
 	if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", formats).Scan(&exists); err != nil {
 		return err
