@@ -26,7 +26,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/configuration"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient/redisscan"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
@@ -45,7 +44,7 @@ const (
 type driver struct {
 	log     logger.Logger
 	client  *redisclient.Client
-	scanner *redisscan.Scanner
+	scanner *redisclient.Scanner
 	channel string // of a key's changes, without the key
 }
 
@@ -59,7 +58,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 		return err
 	}
 	d.client.SetLogger(d.log)
-	d.scanner = redisscan.New(d.client)
+	d.scanner = redisclient.NewScanner(d.client)
 	d.channel = fmt.Sprintf("__keyspace@%d__:", d.client.Settings.DB)
 	if err := d.client.Ping(ctx).Err(); err != nil {
 		return err

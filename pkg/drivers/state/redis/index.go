@@ -7,7 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient/redisscan"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -108,7 +108,7 @@ func (s *Store) hasIndex(ctx context.Context, prefix, suffix string) (bool, erro
 
 // scanIndex calls found with the keys that the index names, some at a time.
 func (s *Store) scanIndex(ctx context.Context, prefix, suffix string, found func(keys []string) error) error {
-	for c := new(redisscan.Cursor); ; {
+	for c := new(redisclient.ScanCursor); ; {
 		ids, err := s.scanner.Step(ctx, s.client, c, func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd {
 			return pipe.SScan(ctx, indexKey(prefix, suffix), at, "", scanStep)
 		})

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient/redisscan"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 )
 
 // Redis has no triggers. But every release keeps the set of ids, so an older sidecar has created or purged instances if
@@ -91,7 +91,7 @@ func (x instances) Stale(ctx context.Context) (marks []instanceindex.Mark, more 
 func (x instances) advance(ctx context.Context, at string) (next string, marked int64, err error) {
 	client := x.store.client
 	phase, digits, _ := strings.Cut(at, " ")
-	var c redisscan.Cursor
+	var c redisclient.ScanCursor
 	c.At, _ = strconv.ParseUint(digits, 10, 64) // a damaged one begins the phase again
 	processKey := x.rebuild + "-server"
 	c.Process, err = client.Get(ctx, processKey).Result()
@@ -130,7 +130,7 @@ func (x instances) advance(ctx context.Context, at string) (next string, marked 
 		err = client.SAdd(ctx, x.ids, members...).Err()
 	}
 	switch {
-	case errors.Is(err, redisscan.ErrInterrupted):
+	case errors.Is(err, redisclient.ErrScanInterrupted):
 		next = phase + " 0"
 	case err != nil:
 		return "", 0, err

@@ -30,7 +30,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient/redisscan"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 )
@@ -42,7 +41,7 @@ type Store struct {
 	log         logger.Logger
 	indexSetup  instanceindex.Setup
 	client      *redisclient.Client
-	scanner     *redisscan.Scanner
+	scanner     *redisclient.Scanner
 	pipeline    *pipeline              // for single reads and writes; nil if client must send them
 	hasJSON     bool                   // the server supports JSON documents
 	indexes     *map[string]queryIndex // by name; a pointer, because Store is a comparable type
@@ -72,7 +71,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	client.SetLogger(s.log)
 	s.client = client
-	s.scanner = redisscan.New(client)
+	s.scanner = redisclient.NewScanner(client)
 	if err := s.Ping(ctx); err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient/redisscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
 
@@ -67,7 +66,7 @@ func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 // pageError keeps a page of an interrupted scan from being retried with the same token.
 func pageError(err error) error {
 	err = fmt.Errorf("redis: %w", err)
-	if errors.Is(err, redisscan.ErrInterrupted) {
+	if errors.Is(err, redisclient.ErrScanInterrupted) {
 		return errclass.Mistake.Mark(err)
 	}
 	return err

@@ -7,14 +7,14 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient/redisscan"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 )
 
 var _ instanceindex.Verifier = instances{}
 
 // Scan implements instanceindex.Verifier.
 func (x instances) Scan(ctx context.Context, at uint64) (ids []string, next uint64, err error) {
-	c := redisscan.Cursor{At: at} // What one verification misses after a failover, the next one finds.
+	c := redisclient.ScanCursor{At: at} // What one verification misses after a failover, the next one finds.
 	ids, err = x.scanIDs(ctx, &c, instanceindex.ScanStep)
 	if err != nil {
 		return nil, 0, fmt.Errorf("redis: %w", err)
@@ -23,7 +23,7 @@ func (x instances) Scan(ctx context.Context, at uint64) (ids []string, next uint
 }
 
 // scanIDs returns the instances among about count keys of the database.
-func (x instances) scanIDs(ctx context.Context, c *redisscan.Cursor, count int64) (ids []string, err error) {
+func (x instances) scanIDs(ctx context.Context, c *redisclient.ScanCursor, count int64) (ids []string, err error) {
 	keys, err := x.store.scanner.Step(ctx, x.store.client, c, func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd {
 		return pipe.Scan(ctx, at, globEscaper.Replace(x.prefix)+"?*"+instanceindex.Suffix, count)
 	})

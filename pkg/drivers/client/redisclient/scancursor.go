@@ -1,5 +1,4 @@
-// Package redisscan scans the keys of Redis, or the members of one key. A scan finds all that exist throughout, or fails.
-package redisscan
+package redisclient
 
 import (
 	"context"
@@ -10,37 +9,37 @@ import (
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 )
 
-// ErrInterrupted says that a scan must begin again.
-var ErrInterrupted = errors.New("the server has restarted, failed over or moved hash slots during the scan, which would miss keys: " +
+// This file scans the keys of Redis, or the members of one key. A scan finds all that exist throughout, or fails.
+
+// ErrScanInterrupted says that a scan must begin again.
+var ErrScanInterrupted = errors.New("the server has restarted, failed over or moved hash slots during the scan, which would miss keys: " +
 	"repeat the command, or list again without a token")
 
 // Scanner scans through one client. It is safe for concurrent use.
 type Scanner struct {
-	client    *redisclient.Client
+	client    *Client
 	lacksInfo atomic.Bool // the server refuses the command INFO
 }
 
-// New returns a Scanner.
-func New(client *redisclient.Client) *Scanner { return &Scanner{client: client} }
+// NewScanner returns a Scanner.
+func NewScanner(client *Client) *Scanner { return &Scanner{client: client} }
 
-// Cursor is the position of SCAN, SSCAN or HSCAN. It is valid only in the process that has returned it, because each has
+// ScanCursor is the position of SCAN, SSCAN or HSCAN. It is valid only in the process that has returned it, because each has
 // its own hash seed. Another process accepts it and skips keys, and the client reconnects without an error.
-type Cursor struct {
+type ScanCursor struct {
 	// At is 0 before the first step and after the last.
 	At uint64
 	// Process identifies the server. It is empty in a cursor from a release that did not record it.
 	Process string
 }
 
-// Command adds the step that begins at a position to a pipeline.
-type Command func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd
+// ScanCommand adds the step that begins at a position to a pipeline.
+type ScanCommand func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd
 
-// Step advances a cursor, or returns ErrInterrupted. All commands of a pipeline use one connection.
-func (s *Scanner) Step(ctx context.Context, server redis.UniversalClient, c *Cursor, command Command) ([]string, error) {
+// Step advances a cursor, or returns ErrScanInterrupted. All commands of a pipeline use one connection.
+func (s *Scanner) Step(ctx context.Context, server redis.UniversalClient, c *ScanCursor, command ScanCommand) ([]string, error) {
 	useScript := s.lacksInfo.Load()
 	identify := []any{"info", "server"}
 	if useScript { // The address of a Lua function differs between processes, because of address space randomization.
@@ -50,7 +49,7 @@ func (s *Scanner) Step(ctx context.Context, server redis.UniversalClient, c *Cur
 	before := pipe.Do(ctx, identify...)
 	scan := command(pipe, c.At)
 	after := pipe.Do(ctx, identify...)
-	redisclient.Exec(ctx, pipe)
+	Exec(ctx, pipe)
 	found, next, err := scan.Result()
 	switch {
 	case err != nil:
@@ -67,9 +66,9 @@ func (s *Scanner) Step(ctx context.Context, server redis.UniversalClient, c *Cur
 	}
 	process := digest(id)
 	if c.At != 0 && c.Process != "" && c.Process != process {
-		return nil, ErrInterrupted
+		return nil, ErrScanInterrupted
 	}
-	*c = Cursor{next, process}
+	*c = ScanCursor{next, process}
 	return found, nil
 }
 

@@ -1,4 +1,4 @@
-package redisscan
+package redisclient
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ type Keyspace struct {
 	// server that the scan has passed.
 	topology string
 	server   int
-	cursor   Cursor
+	cursor   ScanCursor
 }
 
 // Keys continues the scan that has returned a token, or begins one if that is empty.
@@ -37,9 +37,9 @@ func (s *Scanner) Keys(ctx context.Context, token string) (*Keyspace, error) {
 		return nil, err
 	}
 	if fields[3] != "" && fields[3] != topology {
-		return nil, ErrInterrupted
+		return nil, ErrScanInterrupted
 	}
-	return &Keyspace{scanner: s, servers: servers, topology: topology, server: int(server), cursor: Cursor{at, fields[2]}}, nil
+	return &Keyspace{scanner: s, servers: servers, topology: topology, server: int(server), cursor: ScanCursor{at, fields[2]}}, nil
 }
 
 // Token returns the position, from which any client of the same servers can continue.
@@ -64,7 +64,7 @@ func (k *Keyspace) Next(ctx context.Context, glob string, count int) ([]string, 
 	}
 	_, topology, err := k.scanner.primaries(ctx)
 	if err == nil && topology != k.topology {
-		return nil, ErrInterrupted
+		return nil, ErrScanInterrupted
 	}
 	return keys, err
 }
