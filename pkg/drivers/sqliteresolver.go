@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/components-contrib/nameresolution/sqlite"
 	kitlogger "github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
@@ -37,13 +37,13 @@ func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
 	}
 	if dryrun.Active(ctx) {
 		given, _ := md.Configuration.(map[string]any)
-		settings, err := sqliteopen.ForDryRun(ctx, r.log, asTexts(given))
+		settings, err := sqlitefile.ForDryRun(ctx, r.log, asTexts(given))
 		if err != nil {
 			return err
 		}
 		md.Configuration = settings
 	}
-	opened, err := sqliteopen.Init(ctx, func() contrib.Resolver { return sqlite.NewResolver(r.log) }, md)
+	opened, err := sqlitefile.InitLibraryDriver(ctx, func() contrib.Resolver { return sqlite.NewResolver(r.log) }, md)
 	if err != nil {
 		return err
 	}
@@ -55,10 +55,10 @@ func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
 	return nil
 }
 
-// withOptions is sqliteopen.Settings for values of any type, which it leaves as they are.
+// withOptions is sqlitefile.LibrarySettings for values of any type, which it leaves as they are.
 func withOptions(configuration map[string]any) map[string]any {
 	all := make(map[string]any)
-	for name, text := range sqliteopen.Settings(asTexts(configuration)) {
+	for name, text := range sqlitefile.LibrarySettings(asTexts(configuration)) {
 		all[name] = text
 	}
 	maps.Copy(all, configuration)

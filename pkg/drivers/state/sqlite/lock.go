@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 )
 
 // SQLite's write lock has no queue, and a commit holds it while it syncs. So on a slow disk, a busy sidecar frees it only
@@ -77,7 +77,7 @@ func (l *fileLock) take(ctx context.Context, conn *sql.Conn) (*sql.Tx, error) {
 	deadline := time.Now().Add(l.busyTimeout)
 	for {
 		tx, err := conn.BeginTx(ctx, nil)
-		if !sqliteopen.IsLocked(err) || !time.Now().Before(deadline) {
+		if !sqlitefile.IsLocked(err) || !time.Now().Before(deadline) {
 			return tx, err
 		}
 		time.Sleep(lockPoll)

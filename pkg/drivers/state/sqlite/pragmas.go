@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 )
 
 // defaultPragmas apply unless connectionString sets them.
@@ -24,7 +24,7 @@ var defaultPragmas = []struct{ name, value string }{
 // applies shorthands such as _sync after all pragmas, so those win too.
 func withDefaultPragmas(properties map[string]string) map[string]string {
 	for name, value := range properties {
-		if !sqliteopen.IsConnectionString(name) || value == "" {
+		if !sqlitefile.IsConnectionString(name) || value == "" {
 			continue
 		}
 		_, query, hasQuery := strings.Cut(value, "?")

@@ -31,7 +31,7 @@ import (
 	"modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
@@ -75,12 +75,12 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
 	s.dir = dir(md)
-	settings, err := sqliteopen.ForDryRun(ctx, s.log, sqliteopen.Settings(md.Properties))
+	settings, err := sqlitefile.ForDryRun(ctx, s.log, sqlitefile.LibrarySettings(md.Properties))
 	if err != nil {
 		return err
 	}
 	md.Properties = withDefaultPragmas(settings)
-	opened, err := sqliteopen.Init(ctx, func() state.Store { return library.NewSQLiteStateStore(s.log) }, md)
+	opened, err := sqlitefile.InitLibraryDriver(ctx, func() state.Store { return library.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
 		s.SQLiteStore = opened.(*library.SQLiteStore)
 		s.db = s.GetDBAccess().GetConnection()

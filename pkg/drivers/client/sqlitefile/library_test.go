@@ -1,4 +1,4 @@
-package sqliteopen_test
+package sqlitefile_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	store "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -35,7 +35,7 @@ func TestNameResolver(t *testing.T) {
 	})
 }
 
-func testDriver[D sqliteopen.Driver[M], M any](t *testing.T, newDriver func() D, settings func(file string) M) {
+func testDriver[D sqlitefile.LibraryDriver[M], M any](t *testing.T, newDriver func() D, settings func(file string) M) {
 	t.Helper()
 	var attempts int
 	beforeThirdAttempt := func(act func()) func() D {
@@ -49,7 +49,7 @@ func testDriver[D sqliteopen.Driver[M], M any](t *testing.T, newDriver func() D,
 	}
 	t.Run("waits for the process that creates the file", func(t *testing.T) {
 		file, unlock := lockedFile(t)
-		driver, err := sqliteopen.Init(t.Context(), beforeThirdAttempt(unlock), settings(file))
+		driver, err := sqlitefile.InitLibraryDriver(t.Context(), beforeThirdAttempt(unlock), settings(file))
 		require.NoError(t, err)
 		require.Equal(t, 3, attempts, "the library fails in spite of its busy time-out")
 		require.NoError(t, driver.Close())
@@ -59,13 +59,13 @@ func testDriver[D sqliteopen.Driver[M], M any](t *testing.T, newDriver func() D,
 		defer unlock()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		_, err := sqliteopen.Init(ctx, beforeThirdAttempt(cancel), settings(file))
+		_, err := sqlitefile.InitLibraryDriver(ctx, beforeThirdAttempt(cancel), settings(file))
 		require.ErrorContains(t, err, "another program keeps the file of connectionString locked")
 	})
 	t.Run("does not retry another error", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "notes.txt")
 		require.NoError(t, os.WriteFile(file, []byte("some text that is no database"), 0o600))
-		_, err := sqliteopen.Init(t.Context(), beforeThirdAttempt(t.FailNow), settings(file))
+		_, err := sqlitefile.InitLibraryDriver(t.Context(), beforeThirdAttempt(t.FailNow), settings(file))
 		require.ErrorContains(t, err, "not a database")
 		require.Equal(t, 1, attempts)
 	})

@@ -1,5 +1,4 @@
-// Package sqliteopen initializes the SQLite drivers of components-contrib on a file that other processes share.
-package sqliteopen
+package sqlitefile
 
 import (
 	"context"
@@ -13,20 +12,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
+// This file initializes the SQLite drivers of components-contrib on a file that other processes share.
+
 // lockWait is how long Init starts new attempts while the file is locked.
 const lockWait = 10 * time.Second
 
-// Driver is a driver whose settings have the type M. Close must also work after a failed Init.
-type Driver[M any] interface {
+// LibraryDriver is a driver whose settings have the type M. Close must also work after a failed Init.
+type LibraryDriver[M any] interface {
 	Init(ctx context.Context, metadata M) error
 	Close() error
 }
 
-// Init returns an initialized driver from newDriver, and closes those that fail.
+// InitLibraryDriver returns an initialized driver from newDriver, and closes those that fail.
 //
 // It retries while the file is locked, until ctx ends or lockWait has passed. The busy time-out does not cover the
 // switch of a new file to WAL mode: that upgrades a read lock, so SQLite fails at once to avoid a deadlock.
-func Init[D Driver[M], M any](ctx context.Context, newDriver func() D, metadata M) (D, error) {
+func InitLibraryDriver[D LibraryDriver[M], M any](ctx context.Context, newDriver func() D, metadata M) (D, error) {
 	var none D
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()

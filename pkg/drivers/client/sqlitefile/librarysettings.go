@@ -1,4 +1,4 @@
-package sqliteopen
+package sqlitefile
 
 import (
 	"cmp"
@@ -20,9 +20,9 @@ func IsConnectionString(name string) bool {
 	return strings.EqualFold(name, "connectionString") || strings.EqualFold(name, "url")
 }
 
-// Settings returns a copy of a driver's settings, in which those that are not set follow the options of the connection
+// LibrarySettings returns a copy of a driver's settings, in which those that are not set follow the options of the connection
 // string. The driver would otherwise apply its defaults after these options.
-func Settings(given map[string]string) map[string]string {
+func LibrarySettings(given map[string]string) map[string]string {
 	settings := maps.Clone(given)
 	setDefault := func(name, value string) {
 		if _, isSet := metadata.GetMetadataProperty(given, name); !isSet {
