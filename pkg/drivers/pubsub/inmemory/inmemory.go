@@ -51,7 +51,7 @@ type driver struct {
 type subscriber struct {
 	topic      string
 	waiting    chan *pubsub.Delivery
-	failed     *pull.Queue[*pubsub.Delivery]
+	failed     *pull.DelayQueue[*pubsub.Delivery]
 	failedSize atomic.Int64
 	ended      <-chan struct{}
 }
@@ -173,7 +173,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(d.ctx, cancel)
-	s := &subscriber{topic: req.Topic, waiting: make(chan *pubsub.Delivery, maxWaiting), failed: pull.New[*pubsub.Delivery](), ended: ctx.Done()}
+	s := &subscriber{topic: req.Topic, waiting: make(chan *pubsub.Delivery, maxWaiting), failed: pull.NewDelayQueue[*pubsub.Delivery](), ended: ctx.Done()}
 	d.subscribers = append(slices.Clip(d.subscribers), s)
 	d.running.Go(func() {
 		for {

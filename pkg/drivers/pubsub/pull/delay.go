@@ -11,8 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
-// Queue keeps values until they are due. Any goroutine may add values, and one takes them.
-type Queue[T any] struct {
+// DelayQueue keeps values until they are due. Any goroutine may add values, and one takes them.
+type DelayQueue[T any] struct {
 	added chan struct{} // wakes Next
 
 	mu    sync.Mutex
@@ -26,11 +26,11 @@ type item[T any] struct {
 	number uint64
 }
 
-// New returns an empty queue.
-func New[T any]() *Queue[T] { return &Queue[T]{added: make(chan struct{}, 1)} }
+// NewDelayQueue returns an empty queue.
+func NewDelayQueue[T any]() *DelayQueue[T] { return &DelayQueue[T]{added: make(chan struct{}, 1)} }
 
 // Add adds a value. Values that are due at the same time keep their order.
-func (q *Queue[T]) Add(value T, pause time.Duration) {
+func (q *DelayQueue[T]) Add(value T, pause time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.count++
@@ -39,14 +39,14 @@ func (q *Queue[T]) Add(value T, pause time.Duration) {
 }
 
 // Len returns the number of values.
-func (q *Queue[T]) Len() int {
+func (q *DelayQueue[T]) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.items)
 }
 
 // Peek returns the value that is due first, without removing it. ok is false if there is none.
-func (q *Queue[T]) Peek() (value T, ok bool) {
+func (q *DelayQueue[T]) Peek() (value T, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.items) == 0 {
@@ -56,7 +56,7 @@ func (q *Queue[T]) Peek() (value T, ok bool) {
 }
 
 // Next waits until a value is due, and removes it. ok is false if ctx has ended.
-func (q *Queue[T]) Next(ctx context.Context) (value T, ok bool) {
+func (q *DelayQueue[T]) Next(ctx context.Context) (value T, ok bool) {
 	for ctx.Err() == nil {
 		var due <-chan time.Time
 		q.mu.Lock()

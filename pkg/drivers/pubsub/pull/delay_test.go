@@ -19,7 +19,7 @@ func TestValuesComeWhenTheyAreDue(t *testing.T) {
 			due    time.Time
 		}
 		const values = 1000
-		q, random := pull.New[value](), rand.New(rand.NewPCG(1, 2))
+		q, random := pull.NewDelayQueue[value](), rand.New(rand.NewPCG(1, 2))
 		go func() {
 			for n := range values {
 				pause := time.Duration(random.IntN(20)) * time.Second

@@ -20,7 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull/callback"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -118,7 +118,7 @@ func settingNames(libraryDriver any) metadata.MetadataMap {
 
 // Subscribe passes the events of a topic to the handler, one at a time, until ctx ends. The block uses Receive instead.
 func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	return callback.Subscribe(ctx, d, req, handler, d.log, errClosed)
+	return pull.Subscribe(ctx, d, req, handler, d.log, errClosed)
 }
 
 // Close closes all connections.

@@ -257,7 +257,7 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 	if s.failed == nil {
 		return pubsub.Channel(ctx, deliveries, lost)
 	}
-	waiting := pull.New[*incoming]()
+	waiting := pull.NewDelayQueue[*incoming]()
 	each(s.failed, func(m *amqp.Delivery) {
 		due, _ := m.Headers[dueHeader].(int64)
 		waiting.Add(&incoming{Delivery: *m, retried: true}, time.Until(time.UnixMilli(due)))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull"
-	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull/callback"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
@@ -43,7 +42,7 @@ type session struct {
 	trimWanted chan struct{}
 	untrimmed  atomic.Int64
 
-	postponed *pull.Queue[entry]
+	postponed *pull.DelayQueue[entry]
 	held      sync.Map // the IDs of the events that the session has read, and that are not settled
 	// heartbeating is held during a heartbeat, which would take back an event that is offered to others meanwhile.
 	heartbeating sync.Mutex
@@ -61,7 +60,7 @@ type entry struct {
 
 // Subscribe passes the events of a topic to the handler, one at a time, until ctx ends. The block uses Receive instead.
 func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	return callback.Subscribe(ctx, d, req, handler, d.log, redis.ErrClosed)
+	return pull.Subscribe(ctx, d, req, handler, d.log, redis.ErrClosed)
 }
 
 // Receive implements pubsub.Receiver.
@@ -182,7 +181,7 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest, g
 	return &session{
 		driver: d, server: server, topic: req.Topic, group: group, name: group + "-" + uuid.NewString(),
 		batch: d.batchOf(req), trimWanted: make(chan struct{}, 1),
-		reclaimWanted: make(chan struct{}, 1), postponed: pull.New[entry](), memory: eventmemory.Of(ctx),
+		reclaimWanted: make(chan struct{}, 1), postponed: pull.NewDelayQueue[entry](), memory: eventmemory.Of(ctx),
 	}, nil
 }
 

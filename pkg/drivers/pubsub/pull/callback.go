@@ -1,6 +1,4 @@
-// Package callback implements the handler-based Subscribe of components-contrib on top of a pull-based driver
-// (pubsub.Receiver). The sidecar pulls events directly, so only other users of such a driver call Subscribe.
-package callback
+package pull
 
 import (
 	"context"
@@ -14,6 +12,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
+
+// This file implements the handler-based Subscribe of components-contrib on top of a pull-based driver
+// (pubsub.Receiver). The sidecar pulls events directly, so only other users of such a driver call Subscribe.
 
 // Subscribe subscribes to a topic and returns. In the background, it passes the events to the handler one at a time,
 // and resubscribes after an error. Delivery stops when ctx ends, or when the receiver fails with the error given as
