@@ -8,7 +8,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch"
-	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch/legacy"
 )
 
 const (
@@ -67,7 +66,7 @@ func (t tables) clauses(s sqlsearch.Selection, ifWords string) (from string, arg
 	case s.Words != nil:
 		terms := make([]string, len(s.Words))
 		for i, word := range s.Words {
-			terms[i] = strings.Join(legacy.Terms(word, s.Fields, "'", ":*"), " | ")
+			terms[i] = strings.Join(sqlsearch.LegacyTerms(word, s.Fields, "'", ":*"), " | ")
 		}
 		source, args = ifWords, append(args, terms)
 	}

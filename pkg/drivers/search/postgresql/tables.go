@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch"
-	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch/legacy"
 )
 
 // These are PostgreSQL's limits of a tsvector.
@@ -96,7 +95,7 @@ func (t tables) Put(ctx context.Context, documents []search.Document) (map[strin
 // tsvector returns the legacy tokens of a document. No query looks for phrases, so the positions only count a token.
 func tsvector(fields map[string]any) (string, error) {
 	counts := map[string]int{}
-	legacy.Tokens(fields, func(token string) { counts[token] = min(counts[token]+1, maxPositions) })
+	sqlsearch.LegacyTokens(fields, func(token string) { counts[token] = min(counts[token]+1, maxPositions) })
 	var b strings.Builder
 	size := 0
 	for token, count := range counts {

@@ -9,7 +9,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch"
-	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch/legacy"
 )
 
 func (t tables) Select(ctx context.Context, s sqlsearch.Selection, do sqlsearch.Each) error {
@@ -58,7 +57,7 @@ func clauses(s sqlsearch.Selection) (score, from string, args []any) {
 	case s.Words != nil:
 		var terms []string
 		for _, word := range s.Words {
-			terms = append(terms, legacy.Terms(word, s.Fields, `"`, "*")...)
+			terms = append(terms, sqlsearch.LegacyTerms(word, s.Fields, `"`, "*")...)
 		}
 		args = append(args, strings.Join(terms, " OR "))
 		return "-bm25({words})", fmt.Sprintf("FROM {words} CROSS JOIN {documents} d ON d.n = {words}.rowid WHERE {words} MATCH ?%d AND %s", len(args), condition), args

@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch"
-	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch/legacy"
 )
 
 // tables implements sqlsearch.Tables. A list is passed to a statement as a JSON array.
@@ -97,7 +96,7 @@ func (t tables) Put(ctx context.Context, documents []search.Document) (failed ma
 	}
 	for i, d := range documents {
 		var tokens []byte
-		legacy.Tokens(d.Fields, func(token string) { tokens = append(append(tokens, token...), ' ') })
+		sqlsearch.LegacyTokens(d.Fields, func(token string) { tokens = append(append(tokens, token...), ' ') })
 		rows[i] = []any{last - len(documents) + 1 + i, string(tokens)}
 	}
 	return failed, t.execAll(ctx, "INSERT INTO {words} (rowid, tokens) VALUES (?, ?)", rows)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/inverted"
-	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlsearch/legacy"
 	"github.com/hyperdapr/dapr/pkg/runtime/proto119"
 )
 
@@ -79,7 +78,7 @@ func (s *Store) query(ctx context.Context, t Tables, q search.Query, asItIs bool
 	case !hasText:
 	case t.Info().LegacyOnly, asItIs && t.Info().Version == LegacyVersion:
 		selection.Fields = fields
-		selection.Words, err = legacy.Words(q.Text)
+		selection.Words, err = LegacyWords(q.Text)
 		if err == nil && len(selection.Words) == 0 {
 			return newPage(q, nil, 0, true), marks, nil
 		}

@@ -1,9 +1,4 @@
-// Package legacy has the tokens of the first format of the SQL search stores. Older sidecars search only these, and a
-// newer one searches them while it rebuilds an index. They are stored, so they must not change.
-//
-// A token has only letters, digits, marks and underscores, so no character of the user's text reaches the database's
-// query language.
-package legacy
+package sqlsearch
 
 import (
 	"crypto/sha256"
@@ -21,6 +16,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/inverted"
 )
+
+// This file has the tokens of the first format of the SQL search stores. Older sidecars search only these, and a
+// newer one searches them while it rebuilds an index. They are stored, so they must not change.
+//
+// A token has only letters, digits, marks and underscores, so no character of the user's text reaches the database's
+// query language.
 
 const (
 	// maxWordBytes is how much of a word counts.
@@ -69,8 +70,8 @@ func fold(word string) string {
 	return word
 }
 
-// Words returns the different words of a query, folded and sorted.
-func Words(text string) ([]string, error) {
+// LegacyWords returns the different words of a query, folded and sorted.
+func LegacyWords(text string) ([]string, error) {
 	var words []string
 	for start, end := range spans(text) {
 		if word := fold(text[start:end]); word != "" {
@@ -84,9 +85,9 @@ func Words(text string) ([]string, error) {
 	return words, nil
 }
 
-// Tokens calls add twice for each word in the strings and numbers of a document: with the word, and with the word
+// LegacyTokens calls add twice for each word in the strings and numbers of a document: with the word, and with the word
 // and its field.
-func Tokens(document map[string]any, add func(token string)) { tokens(document, "_", 0, add) }
+func LegacyTokens(document map[string]any, add func(token string)) { tokens(document, "_", 0, add) }
 
 func tokens(value any, field string, depth int, add func(string)) {
 	switch v := value.(type) {
@@ -113,9 +114,9 @@ func tokens(value any, field string, depth int, add func(string)) {
 	}
 }
 
-// Terms returns the alternatives that match a word in some fields and below them, in quotes. prefix is what the database
+// LegacyTerms returns the alternatives that match a word in some fields and below them, in quotes. prefix is what the database
 // writes behind a prefix.
-func Terms(word string, fields [][]string, quote, prefix string) []string {
+func LegacyTerms(word string, fields [][]string, quote, prefix string) []string {
 	if len(fields) == 0 {
 		return []string{quote + word + quote}
 	}
