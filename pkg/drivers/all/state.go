@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/state/memcached"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mongodb"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mysql"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql/cockroachdb"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql/former/postgresql"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlserver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/tablestorage"
@@ -28,7 +28,7 @@ func init() {
 	r.Register("state.azure.tablestorage", drivers.Library(tablestorage.New))
 	r.Register("state.cassandra", drivers.Library(cassandra.New))
 	r.Register("state.cloudflare.workerskv", drivers.Library(workerskv.New))
-	r.Register("state.cockroachdb", drivers.Library(cockroachdb.New))
+	r.Register("state.cockroachdb", drivers.Library(postgresql.NewCockroachDB))
 	r.Register("state.etcd", drivers.Library(etcd.NewV1))
 	r.Register("state.etcd", drivers.Library(etcd.NewV2), "v2")
 	r.Register("state.gcp.firestore", drivers.Library(firestore.New))
