@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mongodb"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mysql"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql/former/postgresql"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlserver"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/tablestorage"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/workerskv"

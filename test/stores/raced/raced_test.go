@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/etcd"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mysql"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql/former/postgresql"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"

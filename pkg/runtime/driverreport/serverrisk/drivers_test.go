@@ -35,7 +35,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/state/jetstream"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mongodb"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/mysql"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql/former/postgresql"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql"
 	redisstate "github.com/hyperdapr/dapr/pkg/drivers/state/redis"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
