@@ -3,22 +3,22 @@ package mysql
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
 // cleanupTable describes how expired rows are deleted. notes is the quoted name of the metadata table.
-func (s *Store) cleanupTable(notes string) cleanup.Table {
-	return cleanup.Table{
+func (s *Store) cleanupTable(notes string) sqlstate.CleanedTable {
+	return sqlstate.CleanedTable{
 		Name: s.name,
 		Exec: func(ctx context.Context, statement string, args ...any) (changed int64, err error) {
 			err = s.gate.Do(ctx, func() (err error) {
-				changed, err = cleanup.Affected(s.db.ExecContext(ctx, statement, args...))
+				changed, err = sqlstate.Affected(s.db.ExecContext(ctx, statement, args...))
 				return err
 			})
 			return changed, err
 		},
 		Query: s.queryValue,
-		Notes: cleanup.Notes{
+		Notes: sqlstate.CleanupNotes{
 			Get:    "SELECT value FROM " + notes + " WHERE id = ?",
 			Delete: "DELETE FROM " + notes + " WHERE id = ?",
 			Put:    "REPLACE INTO " + notes + " (id, value) VALUES (?, ?)",

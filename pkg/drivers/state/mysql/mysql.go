@@ -27,7 +27,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
@@ -46,7 +45,7 @@ type Store struct {
 	id        column
 	timeout   time.Duration
 	maxPacket int // the server's max_allowed_packet at the start, in bytes
-	cleaner   *cleanup.Worker
+	cleaner   *sqlstate.Cleaner
 	risks     *serverrisk.Watcher
 }
 
@@ -88,7 +87,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	s.risks = serverrisk.Watch(ctx, s.checkDurability)
 	interval, _ := md.GetProperty("cleanupInterval")
-	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(quote(notes)), sqlstate.CleanupInterval(interval, given.CleanupInterval))
+	s.cleaner = sqlstate.StartCleaner(ctx, s.log, s.cleanupTable(quote(notes)), sqlstate.CleanupInterval(interval, given.CleanupInterval))
 	return nil
 }
 

@@ -6,14 +6,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
 // cleanupTable describes how expired rows are deleted.
-func (s *store) cleanupTable() cleanup.Table {
+func (s *store) cleanupTable() sqlstate.CleanedTable {
 	// A prepared statement would keep its plan for a nearly empty table, which is a full scan.
 	unprepared := func(args []any) []any { return append([]any{pgx.QueryExecModeExec}, args...) }
-	table := cleanup.Table{
+	table := sqlstate.CleanedTable{
 		Name: s.table,
 		Exec: func(ctx context.Context, statement string, args ...any) (int64, error) {
 			tag, err := s.pool.Exec(ctx, statement, unprepared(args)...)
@@ -22,7 +22,7 @@ func (s *store) cleanupTable() cleanup.Table {
 		Query: func(ctx context.Context, value any, query string, args ...any) error {
 			return s.pool.QueryRow(ctx, query, unprepared(args)...).Scan(value)
 		},
-		Notes: cleanup.Notes{
+		Notes: sqlstate.CleanupNotes{
 			Get:    "SELECT value FROM " + s.metadata + " WHERE key = $1",
 			Delete: "DELETE FROM " + s.metadata + " WHERE key = $1",
 			Put:    "INSERT INTO " + s.metadata + " (key, value) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value",
@@ -39,7 +39,7 @@ func (s *store) cleanupTable() cleanup.Table {
 		table.DeleteOldest = s.deleteExpired("ORDER BY " + s.layout.expires + " LIMIT $1")
 		return table
 	}
-	table.Walk = &cleanup.Walk{
+	table.Walk = &sqlstate.CleanupWalk{
 		Column: "row_id", Parameters: [2]string{"$1", "$2"}, // its order is closer to that on the disk than the key's
 		Seek: func(condition string, offset int) string {
 			return fmt.Sprintf("SELECT row_id::text AS bound FROM %s WHERE %s ORDER BY row_id LIMIT 1 OFFSET %d", s.table, condition, offset)

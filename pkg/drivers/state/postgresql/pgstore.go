@@ -23,7 +23,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 )
 
@@ -39,7 +38,7 @@ type store struct {
 	table     string // the name in quotes
 	metadata  string // the table with notes about other tables, in quotes
 	sql       statements
-	cleaner   *cleanup.Worker
+	cleaner   *sqlstate.Cleaner
 	instances instances
 }
 
@@ -133,7 +132,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 		s.pool.WarnOfLoss(ctx, s.table)
 	}
 	interval, _ := md.GetProperty("cleanupInterval", "cleanupIntervalInSeconds")
-	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(), sqlstate.CleanupInterval(interval, given.CleanupInterval))
+	s.cleaner = sqlstate.StartCleaner(ctx, s.log, s.cleanupTable(), sqlstate.CleanupInterval(interval, given.CleanupInterval))
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	library "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -27,25 +27,25 @@ func (s *Store) startCleanup(ctx context.Context) error {
 		return err
 	}
 	notes := *metadataTableField.Of(access)
-	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(notes), access.GetCleanupInterval())
+	s.cleaner = sqlstate.StartCleaner(ctx, s.log, s.cleanupTable(notes), access.GetCleanupInterval())
 	return nil
 }
 
-func (s *Store) cleanupTable(notes string) cleanup.Table {
-	return cleanup.Table{
+func (s *Store) cleanupTable(notes string) sqlstate.CleanedTable {
+	return sqlstate.CleanedTable{
 		Name: s.table,
 		Exec: s.execInTurn,
 		Query: func(ctx context.Context, value any, query string, args ...any) error {
 			return s.db.QueryRowContext(context.WithoutCancel(ctx), query, args...).Scan(value)
 		},
-		Notes: cleanup.Notes{
+		Notes: sqlstate.CleanupNotes{
 			Get:    "SELECT value FROM " + notes + " WHERE key = ?",
 			Delete: "DELETE FROM " + notes + " WHERE key = ?",
 			Put:    "REPLACE INTO " + notes + " (key, value) VALUES (?, ?)",
 			Claim: "INSERT INTO " + notes + ` (key, value) VALUES (?, CURRENT_TIMESTAMP) ON CONFLICT (key) DO UPDATE SET value = CURRENT_TIMESTAMP
 				WHERE (unixepoch() - unixepoch(value)) * 1000 > ?`,
 		},
-		Walk: &cleanup.Walk{
+		Walk: &sqlstate.CleanupWalk{
 			Column: "rowid", Parameters: [2]string{"?", "?"},
 			Seek: func(condition string, offset int) string {
 				return fmt.Sprintf("SELECT rowid FROM %s WHERE %s ORDER BY rowid LIMIT 1 OFFSET %d", s.table, condition, offset)
@@ -66,6 +66,6 @@ func (s *Store) execInTurn(ctx context.Context, statement string, args ...any) (
 	if err := s.guard.Check(); err != nil {
 		return 0, err
 	}
-	changed, err := cleanup.Affected(s.db.ExecContext(context.WithoutCancel(ctx), statement, args...))
+	changed, err := sqlstate.Affected(s.db.ExecContext(context.WithoutCancel(ctx), statement, args...))
 	return changed, s.explain(err)
 }

@@ -32,7 +32,7 @@ import (
 	codes "modernc.org/sqlite/lib"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
 	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
@@ -56,7 +56,7 @@ type Store struct {
 	guard      *sqliteguard.Guard // nil in memory
 	statements [statements]*sql.Stmt
 	instances  instances
-	cleaner    *cleanup.Worker
+	cleaner    *sqlstate.Cleaner
 }
 
 // New returns a store. Call Init before other methods.

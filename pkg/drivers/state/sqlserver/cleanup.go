@@ -6,7 +6,7 @@ import (
 
 	commonsql "github.com/dapr/components-contrib/common/component/sql"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -21,25 +21,25 @@ func (s *store) startCleanup(ctx context.Context) error {
 	if err := (*collectorField.Of(s.libraryStore)).Close(); err != nil {
 		return err
 	}
-	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(tableOf(s.libraryStore, metadataTableField)), *interval)
+	s.cleaner = sqlstate.StartCleaner(ctx, s.log, s.cleanupTable(tableOf(s.libraryStore, metadataTableField)), *interval)
 	return nil
 }
 
-func (s *store) cleanupTable(notes string) cleanup.Table {
+func (s *store) cleanupTable(notes string) sqlstate.CleanedTable {
 	upsert := func(value, condition string) string {
 		return fmt.Sprintf(`MERGE %s WITH (HOLDLOCK) AS noted USING (SELECT @p1 AS [Key], %s AS [Value]) AS given ON noted.[Key] = given.[Key]
 			WHEN MATCHED %s THEN UPDATE SET [Value] = given.[Value]
 			WHEN NOT MATCHED THEN INSERT ([Key], [Value]) VALUES (given.[Key], given.[Value]);`, notes, value, condition)
 	}
-	return cleanup.Table{
+	return sqlstate.CleanedTable{
 		Name: s.table,
 		Exec: func(ctx context.Context, statement string, args ...any) (int64, error) {
-			return cleanup.Affected(s.writes.ExecContext(ctx, statement, args...))
+			return sqlstate.Affected(s.writes.ExecContext(ctx, statement, args...))
 		},
 		Query: func(ctx context.Context, value any, query string, args ...any) error {
 			return s.writes.QueryRowContext(ctx, query, args...).Scan(value)
 		},
-		Notes: cleanup.Notes{
+		Notes: sqlstate.CleanupNotes{
 			Get:    "SELECT [Value] FROM " + notes + " WHERE [Key] = @p1",
 			Delete: "DELETE FROM " + notes + " WHERE [Key] = @p1",
 			Put:    upsert("@p2", ""),
@@ -48,7 +48,7 @@ func (s *store) cleanupTable(notes string) cleanup.Table {
 			// The key of the metadata table has the type and the length of the state's key.
 			Fits: func(key string) bool { return s.hasTextKeys() && s.CheckKey(key) == nil },
 		},
-		Walk: &cleanup.Walk{
+		Walk: &sqlstate.CleanupWalk{
 			Column: "[Key]", Parameters: [2]string{"@p1", "@p2"},
 			Seek: func(condition string, offset int) string {
 				return fmt.Sprintf("SELECT CONVERT(NVARCHAR(4000), [Key]) FROM %s WHERE %s ORDER BY [Key] OFFSET %d ROWS FETCH NEXT 1 ROWS ONLY", s.table, condition, offset)

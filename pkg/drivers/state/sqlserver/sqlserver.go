@@ -28,7 +28,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -51,7 +51,7 @@ type store struct {
 	log         logger.Logger
 	writes      *sql.DB // the pool of the driver
 	locks       *sql.DB
-	cleaner     *cleanup.Worker
+	cleaner     *sqlstate.Cleaner
 	table       string // quoted, with its schema
 	ignoresCase func() bool
 	onlyText    bool // the table has no column for binary values

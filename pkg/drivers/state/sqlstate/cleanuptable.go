@@ -1,4 +1,4 @@
-package cleanup
+package sqlstate
 
 import (
 	"context"
@@ -13,24 +13,24 @@ const (
 	positionKey = "cleanup-position-v1-"
 )
 
-// Table is a state table in the SQL of its server. It has either DeleteOldest or Walk.
-type Table struct {
+// CleanedTable is a state table in the SQL of its server. It has either DeleteOldest or Walk.
+type CleanedTable struct {
 	// Name ends the keys of the table's notes.
 	Name string
 	// Exec commits a statement, and returns how many rows that has changed.
 	Exec func(ctx context.Context, statement string, args ...any) (int64, error)
 	// Query reads the single value of a query. Without a row, its error wraps sql.ErrNoRows.
 	Query func(ctx context.Context, value any, query string, args ...any) error
-	Notes Notes
+	Notes CleanupNotes
 	// DeleteOldest is for a table with an index on the expiry. Its parameter is the most rows to delete.
 	DeleteOldest string
 	// SelectOldest is optional. It then gets that number, and returns an array of keys for DeleteOldest.
 	SelectOldest string
-	Walk         *Walk
+	Walk         *CleanupWalk
 }
 
-// Notes has the statements for Dapr's metadata table. The first parameter of each is a key.
-type Notes struct {
+// CleanupNotes has the statements for Dapr's metadata table. The first parameter of each is a key.
+type CleanupNotes struct {
 	Get, Delete string
 	// Put has the value as its second parameter.
 	Put string
@@ -41,9 +41,9 @@ type Notes struct {
 	Fits func(key string) bool
 }
 
-// Walk is for a table without an index on the expiry, where the search for expired rows can itself take too long. Each
+// CleanupWalk is for a table without an index on the expiry, where the search for expired rows can itself take too long. Each
 // step looks at a range of another index.
-type Walk struct {
+type CleanupWalk struct {
 	// Column has that index.
 	Column string
 	// Parameters are the placeholders of a statement's first two parameters.
@@ -54,7 +54,7 @@ type Walk struct {
 	Delete func(condition string) string
 }
 
-// Affected converts the results of ExecContext to those of Table.Exec.
+// Affected converts the results of ExecContext to those of CleanedTable.Exec.
 func Affected(result sql.Result, err error) (int64, error) {
 	if err != nil {
 		return 0, err
@@ -69,7 +69,7 @@ type stepResult struct {
 }
 
 // step handles a number of rows after a position, which is empty at the start.
-func (t *Table) step(ctx context.Context, position string, rows int) (stepResult, error) {
+func (t *CleanedTable) step(ctx context.Context, position string, rows int) (stepResult, error) {
 	if t.Walk == nil {
 		deleted, err := t.deleteOldest(ctx, rows)
 		return stepResult{deleted: deleted, last: deleted < int64(rows)}, err
@@ -92,7 +92,7 @@ func (t *Table) step(ctx context.Context, position string, rows int) (stepResult
 	return stepResult{deleted: deleted, next: end, last: !more}, err
 }
 
-func (t *Table) deleteOldest(ctx context.Context, rows int) (deleted int64, _ error) {
+func (t *CleanedTable) deleteOldest(ctx context.Context, rows int) (deleted int64, _ error) {
 	if t.SelectOldest == "" {
 		return t.exec(ctx, t.DeleteOldest, rows)
 	}
@@ -106,9 +106,11 @@ func (t *Table) deleteOldest(ctx context.Context, rows int) (deleted int64, _ er
 }
 
 // hasNotes checks the longer of the two keys.
-func (t *Table) hasNotes() bool { return t.Notes.Fits == nil || t.Notes.Fits(positionKey+t.Name) }
+func (t *CleanedTable) hasNotes() bool {
+	return t.Notes.Fits == nil || t.Notes.Fits(positionKey+t.Name)
+}
 
-func (t *Table) position(ctx context.Context) (position string, found bool, err error) {
+func (t *CleanedTable) position(ctx context.Context) (position string, found bool, err error) {
 	if !t.hasNotes() {
 		return "", false, nil
 	}
@@ -116,7 +118,7 @@ func (t *Table) position(ctx context.Context) (position string, found bool, err 
 }
 
 // claim takes the pass, unless the last claim is younger than an age.
-func (t *Table) claim(ctx context.Context, age time.Duration) (bool, error) {
+func (t *CleanedTable) claim(ctx context.Context, age time.Duration) (bool, error) {
 	if !t.hasNotes() {
 		return true, nil
 	}
@@ -125,7 +127,7 @@ func (t *Table) claim(ctx context.Context, age time.Duration) (bool, error) {
 }
 
 // note saves the position, and renews the claim.
-func (t *Table) note(ctx context.Context, position string) error {
+func (t *CleanedTable) note(ctx context.Context, position string) error {
 	if !t.hasNotes() {
 		return nil
 	}
@@ -136,7 +138,7 @@ func (t *Table) note(ctx context.Context, position string) error {
 	return err
 }
 
-func (t *Table) finish(ctx context.Context) error {
+func (t *CleanedTable) finish(ctx context.Context) error {
 	if !t.hasNotes() {
 		return nil
 	}
@@ -144,13 +146,13 @@ func (t *Table) finish(ctx context.Context) error {
 	return err
 }
 
-func (t *Table) exec(ctx context.Context, statement string, args ...any) (int64, error) {
+func (t *CleanedTable) exec(ctx context.Context, statement string, args ...any) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
 	return t.Exec(ctx, statement, args...)
 }
 
-func (t *Table) text(ctx context.Context, query string, args ...any) (text string, found bool, err error) {
+func (t *CleanedTable) text(ctx context.Context, query string, args ...any) (text string, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
 	if err = t.Query(ctx, &text, query, args...); errors.Is(err, sql.ErrNoRows) {

@@ -1,9 +1,4 @@
-// Package cleanup deletes the expired rows of a SQL state store. The collector of components-contrib does that in one
-// statement, which a statement timeout undoes, and not before the sidecar has run for a whole interval.
-//
-// A pass consists of short steps. One of the sidecars that share a table claims it, and notes its position, so that
-// another can go on from there. Two passes at once do no harm.
-package cleanup
+package sqlstate
 
 import (
 	"context"
@@ -14,6 +9,12 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
+
+// This file deletes the expired rows of a SQL state store. The collector of components-contrib does that in one
+// statement, which a statement timeout undoes, and not before the sidecar has run for a whole interval.
+//
+// A pass consists of short steps. One of the sidecars that share a table claims it, and notes its position, so that
+// another can go on from there. Two passes at once do no harm.
 
 const (
 	// firstDelay is the longest time from the opening of a store to its first look at the notes.
@@ -35,35 +36,35 @@ const (
 	statementTimeout = 20 * time.Second
 )
 
-// Worker cleans one table in the background.
-type Worker struct {
-	table    Table
+// Cleaner cleans one table in the background.
+type Cleaner struct {
+	table    CleanedTable
 	interval time.Duration
 	log      logger.Logger
 	cancel   context.CancelFunc
 	done     chan struct{}
 }
 
-// Start begins to clean the table once in each interval. The worker outlives ctx. It is nil unless the interval is positive.
-func Start(ctx context.Context, log logger.Logger, table Table, interval time.Duration) *Worker {
+// StartCleaner begins to clean the table once in each interval. The worker outlives ctx. It is nil unless the interval is positive.
+func StartCleaner(ctx context.Context, log logger.Logger, table CleanedTable, interval time.Duration) *Cleaner {
 	if interval <= 0 {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	w := &Worker{table: table, interval: interval, log: log, cancel: cancel, done: make(chan struct{})}
+	w := &Cleaner{table: table, interval: interval, log: log, cancel: cancel, done: make(chan struct{})}
 	go w.run(ctx)
 	return w
 }
 
 // Stop ends the worker, which may be nil, and waits for it.
-func (w *Worker) Stop() {
+func (w *Cleaner) Stop() {
 	if w != nil {
 		w.cancel()
 		<-w.done
 	}
 }
 
-func (w *Worker) run(ctx context.Context) {
+func (w *Cleaner) run(ctx context.Context) {
 	defer close(w.done)
 	pause := min(w.interval, backoff.Jitter(firstDelay))
 	for backoff.Sleep(ctx, pause) {
@@ -76,7 +77,7 @@ func (w *Worker) run(ctx context.Context) {
 }
 
 // dueAfter returns how long a claim lasts.
-func (w *Worker) dueAfter(unfinished bool) time.Duration {
+func (w *Cleaner) dueAfter(unfinished bool) time.Duration {
 	if unfinished {
 		return min(w.interval, abandonedAfter)
 	}
@@ -84,7 +85,7 @@ func (w *Worker) dueAfter(unfinished bool) time.Duration {
 }
 
 // passIfDue reports whether a pass, of this sidecar or another, remains unfinished.
-func (w *Worker) passIfDue(ctx context.Context) (unfinished bool, err error) {
+func (w *Cleaner) passIfDue(ctx context.Context) (unfinished bool, err error) {
 	position, unfinished, err := w.table.position(ctx)
 	if err != nil {
 		return false, fmt.Errorf("read the position of the last cleanup: %w", err)
@@ -104,7 +105,7 @@ func (w *Worker) passIfDue(ctx context.Context) (unfinished bool, err error) {
 }
 
 // pass deletes the expired rows after a position.
-func (w *Worker) pass(ctx context.Context, position string) (deleted int64, _ error) {
+func (w *Cleaner) pass(ctx context.Context, position string) (deleted int64, _ error) {
 	var noted time.Time
 	for rows := firstRows; ; {
 		start := time.Now()

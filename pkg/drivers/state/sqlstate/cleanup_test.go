@@ -1,4 +1,4 @@
-package cleanup_test
+package sqlstate_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/cleanup"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
@@ -36,10 +36,10 @@ type server struct {
 // run is the life of a sidecar.
 func (s *server) run(t *testing.T, life time.Duration) {
 	t.Helper()
-	w := cleanup.Start(t.Context(), telemetry.ForDriver(slog.New(slog.NewTextHandler(&s.log, nil))), cleanup.Table{
+	w := sqlstate.StartCleaner(t.Context(), telemetry.ForDriver(slog.New(slog.NewTextHandler(&s.log, nil))), sqlstate.CleanedTable{
 		Name: "state", Exec: s.exec, Query: s.query,
-		Notes: cleanup.Notes{Get: "get", Delete: "delete", Put: "put", Claim: "claim", Fits: s.fits},
-		Walk: &cleanup.Walk{
+		Notes: sqlstate.CleanupNotes{Get: "get", Delete: "delete", Put: "put", Claim: "claim", Fits: s.fits},
+		Walk: &sqlstate.CleanupWalk{
 			Seek:   func(_ string, offset int) string { return strconv.Itoa(offset) },
 			Delete: func(condition string) string { return condition },
 		},
