@@ -8,7 +8,7 @@ import (
 	client "github.com/go-sql-driver/mysql"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/mysqlpool"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/migration"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
 func createDatabase(ctx context.Context, config *client.Config) error {
@@ -50,7 +50,7 @@ func (s *Store) migrate(ctx context.Context, notes string) error {
 		case step.column == "id": // the table is new
 			_, err = s.db.ExecContext(ctx, step.statement)
 		default:
-			err = migration.AddColumns(ctx, s.log, step.table, step.column, func(ctx context.Context) error { return s.alter(ctx, step.statement) })
+			err = sqlstate.AddColumns(ctx, s.log, step.table, step.column, func(ctx context.Context) error { return s.alter(ctx, step.statement) })
 		}
 		if err != nil {
 			return fmt.Errorf("create or update the table %s: %w", step.table, err)

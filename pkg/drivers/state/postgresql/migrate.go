@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate/migration"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
 )
 
 // migrate creates what is missing of the tables. It looks at the table itself, because Dapr's count of migrations is
@@ -52,7 +52,7 @@ func (s *store) migrate(ctx context.Context, levelKey string) error {
 // columnsOf returns the names of a table's columns, or nil if there is no such table.
 func (s *store) columnsOf(ctx context.Context, table string) (names []string, err error) {
 	const undefinedTable, queryCanceled, lockUnavailable = "42P01", "57014", "55P03"
-	ctx, cancel := migration.BeforeDeadline(ctx)
+	ctx, cancel := sqlstate.BeforeDeadline(ctx)
 	defer cancel()
 	rows, err := s.pool.Query(ctx, "SELECT * FROM "+table+" LIMIT 0", pgx.QueryExecModeExec) // a cached statement could be outdated
 	if err == nil {
@@ -130,7 +130,7 @@ func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool,
 	if !exists {
 		return s.pool.Send(ctx, &pipeline) // the pool closes a connection whose transaction has failed
 	}
-	return migration.AddColumns(ctx, s.log, s.table, strings.Join(missing, " and "), func(ctx context.Context) error {
+	return sqlstate.AddColumns(ctx, s.log, s.table, strings.Join(missing, " and "), func(ctx context.Context) error {
 		conn, err := s.pool.Connect(ctx)
 		if err != nil {
 			return err

@@ -1,6 +1,4 @@
-// Package migration adds columns to a SQL state table of an older Dapr. The server rewrites the table for that, which can
-// take far longer than a component may take to open. If each attempt cancelled its change, none would ever finish.
-package migration
+package sqlstate
 
 import (
 	"context"
@@ -9,6 +7,9 @@ import (
 
 	"github.com/dapr/kit/logger"
 )
+
+// This file adds columns to a SQL state table of an older Dapr. The server rewrites the table for that, which can
+// take far longer than a component may take to open. If each attempt cancelled its change, none would ever finish.
 
 // margin is the time in which a driver's error reaches the sidecar, which reports only "no response" after the deadline.
 const margin = 250 * time.Millisecond
