@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest/transfertest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
 // openSecond opens the SQLite store "t" of the same app.
-func (s side) openSecond(settings ...string) *transfertest.Client {
+func (s side) openSecond(settings ...string) *statetest.TransferClient {
 	s.t.Helper()
 	metadata := make(map[string]string)
 	for _, setting := range settings {
@@ -24,10 +24,10 @@ func (s side) openSecond(settings ...string) *transfertest.Client {
 		metadata[name] = value
 	}
 	open(s.t, s.block, component.Spec{Name: "t", Type: "state.sqlite", Version: "v1", Metadata: metadata, SecretKeys: map[string]string{"primaryEncryptionKey": "key"}})
-	return transfertest.New(s.t, s.block.TransferRoutes(nil), "t")
+	return statetest.NewTransferClient(s.t, s.block.TransferRoutes(nil), "t")
 }
 
-func liveExport(t *testing.T, c *transfertest.Client) transfertest.File {
+func liveExport(t *testing.T, c *statetest.TransferClient) statetest.Export {
 	t.Helper()
 	c.TakeSnapshot()
 	file, err := c.Read(stateapi.ReadSnapshot)
@@ -70,7 +70,7 @@ func TestALiveExportHasOneVersionOfASharedValue(t *testing.T) {
 	source.set("shared", "1")
 	require.Equal(t, 2, source.Export().Counts.Values+second.Export().Counts.Values)
 	source.set("outbox-00000000-0000-0000-0000-000000000001", `"saved"`)
-	require.Zero(t, liveExport(t, source.Client).Counts)
+	require.Zero(t, liveExport(t, source.TransferClient).Counts)
 	require.Equal(t, stateapi.RowCounts{Values: 1, PendingOutbox: 1}, liveExport(t, second).Counts)
 }
 

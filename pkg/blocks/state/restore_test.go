@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest/transfertest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -70,7 +70,7 @@ func TestImportAdaptsToAStrainedStore(t *testing.T) {
 	for _, rows := range []int{10, 100} { // Only the first batch fits into one timeout.
 		synctest.Test(t, func(t *testing.T) {
 			target := newSide(t, "type=state.strained")
-			require.Equal(t, rows, target.Import(transfertest.File{Batches: [][]byte{numberedBatch(rows)}}).Equal)
+			require.Equal(t, rows, target.Import(statetest.Export{Batches: [][]byte{numberedBatch(rows)}}).Equal)
 		})
 	}
 }
@@ -120,7 +120,7 @@ func TestATableStaysMarkedUntilAllItsComponentsAreImported(t *testing.T) {
 	plain := component.Spec{Name: "plain", Type: "state.sqlite", Version: "v1", Metadata: map[string]string{"connectionString": strings.TrimPrefix(file, "connectionString=")}}
 	first := newSide(t, file)
 	open(t, first.block, plain)
-	second := transfertest.New(t, first.block.TransferRoutes(nil), plain.Name)
+	second := statetest.NewTransferClient(t, first.block.TransferRoutes(nil), plain.Name)
 	first.Do(stateapi.Mark)
 	second.Do(stateapi.Mark)
 	first.Do(stateapi.Unmark)

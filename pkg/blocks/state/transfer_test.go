@@ -18,7 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest/transfertest"
+	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -47,7 +47,7 @@ const (
 
 // side is the source or the target of a transfer.
 type side struct {
-	*transfertest.Client
+	*statetest.TransferClient
 	t     *testing.T
 	block *state.Block
 }
@@ -66,7 +66,7 @@ func newSide(t *testing.T, settings ...string) side {
 	}
 	b := state.New(state.Options{AppID: metadata["app"], Namespace: metadata["namespace"], Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	open(t, b, component.Spec{Name: "s", Type: metadata["type"], Version: "v1", Metadata: metadata, SecretKeys: map[string]string{"primaryEncryptionKey": "key"}})
-	return side{transfertest.New(t, b.TransferRoutes(nil), "s"), t, b}
+	return side{statetest.NewTransferClient(t, b.TransferRoutes(nil), "s"), t, b}
 }
 
 func inNewFile(t *testing.T) string {
@@ -238,7 +238,7 @@ func TestImportNeverMixesTwoVersionsOfAnActor(t *testing.T) {
 }
 
 func TestImportCountsMissingRowsWithoutANamespace(t *testing.T) {
-	file := transfertest.FileOf(stateapi.Row{Key: "deleted", Value: []byte("v")})
+	file := statetest.ExportOf(stateapi.Row{Key: "deleted", Value: []byte("v")})
 	require.Equal(t, 1, newSide(t).Check(file).MissingUnscoped)
 	require.Zero(t, newSide(t, "keyPrefix=own").Check(file).MissingUnscoped)
 }
@@ -246,7 +246,7 @@ func TestImportCountsMissingRowsWithoutANamespace(t *testing.T) {
 func TestImportComparesExpiry(t *testing.T) {
 	target := newSide(t)
 	target.set("stays", "v")
-	result := target.Send(stateapi.WriteRows, transfertest.FileOf(
+	result := target.Send(stateapi.WriteRows, statetest.ExportOf(
 		stateapi.Row{Key: "stays", Value: []byte("v"), Expires: time.Now().Add(time.Hour)},
 		stateapi.Row{Key: "gone", Value: []byte("v"), Expires: time.Now().Add(-time.Second)},
 	))
@@ -274,7 +274,7 @@ func TestImportSaysWhatAStoreCannotHold(t *testing.T) {
 	} {
 		target := newSide(t, tc.setting)
 		target.set("had", "v")
-		result := target.Check(transfertest.FileOf(tc.rows...))
+		result := target.Check(statetest.ExportOf(tc.rows...))
 		require.Equal(t, 1, result.Refused, want)
 		require.Contains(t, result.Refusals[0], want)
 	}
@@ -283,7 +283,7 @@ func TestImportSaysWhatAStoreCannotHold(t *testing.T) {
 		return errors.New(instance + " " + key + " " + string(value))
 	})
 	certificate := stateapi.Row{Actor: movedFlow + "||1", Key: "sigcert-000000{tag}", Value: []byte("foreign")}
-	require.Contains(t, transfertest.New(t, routes, "s").Check(transfertest.FileOf(certificate)).Refusals[0], ": 1 sigcert-000000 foreign")
+	require.Contains(t, statetest.NewTransferClient(t, routes, "s").Check(statetest.ExportOf(certificate)).Refusals[0], ": 1 sigcert-000000 foreign")
 }
 
 func TestTransferRoutesAreGuarded(t *testing.T) {

@@ -5,12 +5,11 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest/transfertest"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // notes checks that an empty table keeps an ID and the mark of an import, and hides both from the app.
-func (s *suite) notes(t *testing.T, client *transfertest.Client) {
+func (s *suite) notes(t *testing.T, client *TransferClient) {
 	t.Helper()
 	client.Do(stateapi.Mark)
 	marked := client.Describe()
@@ -32,7 +31,7 @@ func (s *suite) notes(t *testing.T, client *transfertest.Client) {
 }
 
 // wantReplacement checks that a store which has the rows can be reduced to all but the first few.
-func (s *suite) wantReplacement(t *testing.T, client *transfertest.Client, rows []stateapi.Row) {
+func (s *suite) wantReplacement(t *testing.T, client *TransferClient, rows []stateapi.Row) {
 	t.Helper()
 	kept := slices.DeleteFunc(slices.Clone(rows[3:]), func(row stateapi.Row) bool { return row.Actor == "cart||1" })
 	got := client.Send(stateapi.DeleteLeftovers, client.Leftovers(oneBatch(kept)))

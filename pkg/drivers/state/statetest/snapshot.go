@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest/transfertest"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 // snapshot checks that a live export has the rows of one moment, and that the app can write meanwhile.
 func (s *suite) snapshot(t *testing.T) {
-	if !transfertest.New(t, s.block.TransferRoutes(nil), s.store).Describe().Snapshots {
+	if !NewTransferClient(t, s.block.TransferRoutes(nil), s.store).Describe().Snapshots {
 		return
 	}
 	appID := "live_" + strings.ToLower(rand.Text()[:6]) // The database may have the rows of an earlier run.
@@ -22,7 +21,7 @@ func (s *suite) snapshot(t *testing.T) {
 	spec := s.withPrefix("namespace") // Values and actors then need a query each.
 	spec.Metadata["actorStateStore"] = "true"
 	app.open(t, spec)
-	client := transfertest.New(t, block.TransferRoutes(nil), s.store)
+	client := NewTransferClient(t, block.TransferRoutes(nil), s.store)
 	rows := app.rowsToTransfer(appID)
 	client.Import(oneBatch(rows))
 

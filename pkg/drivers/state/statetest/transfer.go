@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest/transfertest"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -25,12 +24,12 @@ func (s *suite) transfer(t *testing.T) {
 	spec := s.withPrefix("appid")
 	spec.Metadata["actorStateStore"] = "true"
 	app.open(t, spec)
-	client := transfertest.New(t, block.TransferRoutes(nil), s.store)
+	client := NewTransferClient(t, block.TransferRoutes(nil), s.store)
 
 	app.notes(t, client)
 	rows := s.rowsToTransfer(appID)
 	if !s.has(LargeValues) {
-		if got := client.Check(transfertest.FileOf(stateapi.Row{Key: "large", Value: make([]byte, 2<<20)})); got.Refused != 1 {
+		if got := client.Check(ExportOf(stateapi.Row{Key: "large", Value: make([]byte, 2<<20)})); got.Refused != 1 {
 			t.Errorf("the check of a large value finds %+v, want a refusal", got)
 		}
 	}
@@ -66,7 +65,7 @@ func (s *suite) transfer(t *testing.T) {
 	app.save(t, "saved", `{"by":"app"}`)
 	s.wantExport(t, client.Export(), append(rows, stateapi.Row{Key: "saved", Value: []byte(`{"by":"app"}`), JSON: true}))
 	if s.holdsActors() {
-		older := transfertest.FileOf(stateapi.Row{Actor: "cart||1", Key: "coupon", Value: []byte("1")})
+		older := ExportOf(stateapi.Row{Actor: "cart||1", Key: "coupon", Value: []byte("1")})
 		if got := client.Check(older); got.Refused != 1 {
 			t.Errorf("the check of another version of an actor finds %+v, want one refusal", got)
 		}
@@ -85,7 +84,7 @@ func (s *suite) transferETags(t *testing.T) {
 	noError(t, app.tryDelete(t, "missing", state.Condition{}))
 	app.save(t, "different", "0")
 	rows := []stateapi.Row{{Key: "missing", Value: []byte("7")}, {Key: "different", Value: []byte("7")}}
-	transfertest.New(t, s.block.TransferRoutes(nil), app.store).Import(oneBatch(rows))
+	NewTransferClient(t, s.block.TransferRoutes(nil), app.store).Import(oneBatch(rows))
 	for _, row := range rows {
 		etag := app.get(t, row.Key).ETag
 		if slices.Contains(outdated, etag) {
@@ -97,7 +96,7 @@ func (s *suite) transferETags(t *testing.T) {
 
 // transferDocuments checks that an import reports a document that queries do not find, and that another converts it.
 func (s *suite) transferDocuments(t *testing.T) {
-	client := transfertest.New(t, s.block.TransferRoutes(nil), s.store)
+	client := NewTransferClient(t, s.block.TransferRoutes(nil), s.store)
 	found := func() int { return len(s.query(t, object{"filter": object{"EQ": object{"id": 7}}}).Items) }
 	file := oneBatch([]stateapi.Row{{Key: "card", Value: []byte(`{"type":"card","id":7}`)}, {Key: "text", Value: []byte("{")}})
 	if hidden := client.Import(file).Unqueryable; hidden+found() != 1 {
@@ -105,7 +104,7 @@ func (s *suite) transferDocuments(t *testing.T) {
 	}
 	marked, err := stateapi.DocumentsAsJSON(file.Batches[0])
 	noError(t, err)
-	if hidden := client.Import(transfertest.File{Batches: [][]byte{marked}}).Unqueryable; hidden != 0 || found() != 1 {
+	if hidden := client.Import(Export{Batches: [][]byte{marked}}).Unqueryable; hidden != 0 || found() != 1 {
 		t.Errorf("of one document in JSON, a query finds %d, and the import reports %d as hidden", found(), hidden)
 	}
 }
@@ -118,7 +117,7 @@ func (s *suite) holdsActors() bool {
 // transferPartitions checks that a store keeps a key's values in several partitions apart, or refuses them.
 func (s *suite) transferPartitions(t *testing.T) {
 	app := s.beside(t, "partitioned", "partitioned")
-	client := transfertest.New(t, s.block.TransferRoutes(nil), app.store)
+	client := NewTransferClient(t, s.block.TransferRoutes(nil), app.store)
 	rows := []stateapi.Row{{Key: "k", Partition: "a", Value: []byte("a")}, {Key: "k", Partition: "b", Value: []byte("b")}, {Key: "k", Value: []byte("-")}}
 	if got := client.Check(oneBatch(rows)); got.Refused > 0 {
 		if slices.Contains(s.block.Components().Capabilities(s.store), "PARTITION_KEY") {
@@ -143,12 +142,12 @@ func (s *suite) transferPartitions(t *testing.T) {
 	}
 }
 
-func oneBatch(rows []stateapi.Row) transfertest.File {
+func oneBatch(rows []stateapi.Row) Export {
 	var batch []byte
 	for i := range rows {
 		batch = stateapi.AppendRow(batch, &rows[i])
 	}
-	return transfertest.File{Batches: [][]byte{batch}}
+	return Export{Batches: [][]byte{batch}}
 }
 
 func (s *suite) rowsToTransfer(appID string) []stateapi.Row {
@@ -202,7 +201,7 @@ func wantTransferred(t *testing.T, row *stateapi.Row, got []byte) {
 	}
 }
 
-func (s *suite) wantExport(t *testing.T, file transfertest.File, want []stateapi.Row) {
+func (s *suite) wantExport(t *testing.T, file Export, want []stateapi.Row) {
 	t.Helper()
 	queries := slices.Contains(s.block.Components().Capabilities(s.store), "QUERY_API")
 	recordsTypes := queries || s.spec.Type == "state.sqlite" || s.spec.Type == "state.mysql"
@@ -237,6 +236,6 @@ func (s *suite) wantExport(t *testing.T, file transfertest.File, want []stateapi
 // overwrites the rows that differ, and ends the test unless the target then equals the export.
 func Move(t *testing.T, from, to *state.Block, store string) {
 	t.Helper()
-	file := transfertest.New(t, from.TransferRoutes(nil), store).Export()
-	transfertest.New(t, to.TransferRoutes(nil), store).Import(file)
+	file := NewTransferClient(t, from.TransferRoutes(nil), store).Export()
+	NewTransferClient(t, to.TransferRoutes(nil), store).Import(file)
 }

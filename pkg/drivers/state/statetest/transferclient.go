@@ -1,5 +1,4 @@
-// Package transfertest exports and imports the rows of a state store in tests, through the routes that the CLI calls.
-package transfertest
+package statetest
 
 import (
 	"bytes"
@@ -12,34 +11,36 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
-// Client works on one store. Its methods end the test if a request fails.
-type Client struct {
+// This file exports and imports the rows of a state store in tests, through the routes that the CLI calls.
+
+// TransferClient works on one store. Its methods end the test if a request fails.
+type TransferClient struct {
 	t      *testing.T
 	server http.Handler
 	store  string
 }
 
-// New returns a client for the transfer routes of a block.
-func New(t *testing.T, routes []httpapi.Route, store string) *Client {
+// NewTransferClient returns a client for the transfer routes of a block.
+func NewTransferClient(t *testing.T, routes []httpapi.Route, store string) *TransferClient {
 	t.Helper()
-	return &Client{t: t, server: httpapi.New(httpapi.Options{Routes: routes}), store: store}
+	return &TransferClient{t: t, server: httpapi.New(httpapi.Options{Routes: routes}), store: store}
 }
 
-// File is an export.
-type File struct {
+// Export is an export.
+type Export struct {
 	Batches [][]byte
 	Counts  stateapi.RowCounts
 }
 
-// FileOf returns an export with each row in a batch of its own.
-func FileOf(rows ...stateapi.Row) (f File) {
+// ExportOf returns an export with each row in a batch of its own.
+func ExportOf(rows ...stateapi.Row) (f Export) {
 	for i := range rows {
 		f.Batches = append(f.Batches, stateapi.AppendRow(nil, &rows[i]))
 	}
 	return f
 }
 
-func (c *Client) call(method, path string, body []byte) *bytes.Buffer {
+func (c *TransferClient) call(method, path string, body []byte) *bytes.Buffer {
 	c.t.Helper()
 	response := httptest.NewRecorder()
 	c.server.ServeHTTP(response, httptest.NewRequestWithContext(c.t.Context(), method, path, bytes.NewReader(body)))
@@ -49,7 +50,7 @@ func (c *Client) call(method, path string, body []byte) *bytes.Buffer {
 	return response.Body
 }
 
-func (c *Client) decode(body *bytes.Buffer, v any) {
+func (c *TransferClient) decode(body *bytes.Buffer, v any) {
 	c.t.Helper()
 	if err := json.Unmarshal(body.Bytes(), v); err != nil {
 		c.t.Fatal(err)
@@ -57,7 +58,7 @@ func (c *Client) decode(body *bytes.Buffer, v any) {
 }
 
 // Describe returns the first store of the block.
-func (c *Client) Describe() stateapi.Store {
+func (c *TransferClient) Describe() stateapi.Store {
 	c.t.Helper()
 	var stores []stateapi.Store
 	c.decode(c.call(http.MethodGet, stateapi.StoresPath, nil), &stores)
@@ -65,19 +66,19 @@ func (c *Client) Describe() stateapi.Store {
 }
 
 // TryExport returns the app's rows, or the error that has ended their stream.
-func (c *Client) TryExport() (File, error) {
+func (c *TransferClient) TryExport() (Export, error) {
 	c.t.Helper()
 	return c.Read(stateapi.ReadRows)
 }
 
 // TakeSnapshot fixes the rows for stateapi.ReadSnapshot.
-func (c *Client) TakeSnapshot() {
+func (c *TransferClient) TakeSnapshot() {
 	c.t.Helper()
 	c.call(http.MethodPost, stateapi.RowsPath(c.store, stateapi.TakeSnapshot), nil)
 }
 
 // Read is TryExport for an operation, which may have a query.
-func (c *Client) Read(operation string) (f File, err error) {
+func (c *TransferClient) Read(operation string) (f Export, err error) {
 	c.t.Helper()
 	stream := c.call(http.MethodGet, stateapi.RowsPath(c.store, operation), nil)
 	f.Counts, err = stateapi.ReadStream(stream, func(batch []byte, _ int) error {
@@ -88,7 +89,7 @@ func (c *Client) Read(operation string) (f File, err error) {
 }
 
 // Export returns the app's rows.
-func (c *Client) Export() File {
+func (c *TransferClient) Export() Export {
 	c.t.Helper()
 	f, err := c.TryExport()
 	if err != nil {
@@ -98,7 +99,7 @@ func (c *Client) Export() File {
 }
 
 // Send sends all batches to one operation.
-func (c *Client) Send(operation string, f File) (total stateapi.RowsResult) {
+func (c *TransferClient) Send(operation string, f Export) (total stateapi.RowsResult) {
 	c.t.Helper()
 	for _, batch := range f.Batches {
 		var result stateapi.RowsResult
@@ -109,15 +110,15 @@ func (c *Client) Send(operation string, f File) (total stateapi.RowsResult) {
 }
 
 // Check runs both checks of an import.
-func (c *Client) Check(f File) stateapi.RowsResult {
+func (c *TransferClient) Check(f Export) stateapi.RowsResult {
 	c.t.Helper()
 	result := c.Send(stateapi.CheckRows, f)
-	result.Add(c.Send(stateapi.CheckActors, File{Batches: [][]byte{nil}}))
+	result.Add(c.Send(stateapi.CheckActors, Export{Batches: [][]byte{nil}}))
 	return result
 }
 
 // Import checks, overwrites and compares. It returns the comparison, and ends the test unless that finds all rows.
-func (c *Client) Import(f File) stateapi.RowsResult {
+func (c *TransferClient) Import(f Export) stateapi.RowsResult {
 	c.t.Helper()
 	if result := c.Check(f); result.Refused > 0 {
 		c.t.Fatalf("the store refuses rows: %q", result.Refusals)
@@ -131,13 +132,13 @@ func (c *Client) Import(f File) stateapi.RowsResult {
 }
 
 // Do executes an operation that has no body.
-func (c *Client) Do(operation string) {
+func (c *TransferClient) Do(operation string) {
 	c.t.Helper()
 	c.call(http.MethodPost, stateapi.RowsPath(c.store, operation), nil)
 }
 
 // Leftovers returns the keys that the store has and a file lacks, as the input of stateapi.DeleteLeftovers.
-func (c *Client) Leftovers(f File) File {
+func (c *TransferClient) Leftovers(f Export) Export {
 	c.t.Helper()
 	var imported, leftovers []byte
 	check := stateapi.RowsPath(c.store, stateapi.CheckRows) + "?" + stateapi.WithFingerprints + "&" + stateapi.Replacing
@@ -160,7 +161,7 @@ func (c *Client) Leftovers(f File) File {
 		c.t.Fatal(err)
 	}
 	if leftovers == nil {
-		return File{}
+		return Export{}
 	}
-	return File{Batches: [][]byte{leftovers}}
+	return Export{Batches: [][]byte{leftovers}}
 }
