@@ -9,7 +9,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
-	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact/page"
 )
 
 // write calls change with a collection, at once or through the queue. bytes is the memory that change holds.
@@ -80,7 +79,7 @@ func (s *store) Delete(ctx context.Context, name string, ids []string, w retriev
 func (s *store) DeleteMatching(ctx context.Context, name string, f *filter.Expr, w retrieval.Write) (vector.Written, error) {
 	return s.write(ctx, name, w, 0, func(c *collection) (vector.Written, error) {
 		for cursor := w.Resume; ; {
-			records, next, err := c.fill(page.ForDelete(), cursor)
+			records, next, err := c.fill(exact.PageForDelete(), cursor)
 			for _, r := range records {
 				if f.Match(r.Metadata) {
 					c.Delete(r.ID)
@@ -97,14 +96,14 @@ func (s *store) DeleteMatching(ctx context.Context, name string, f *filter.Expr,
 // List returns the records in the order in which their IDs were added.
 func (s *store) List(_ context.Context, name, cursor string, limit int) (records []vector.Record, next string, err error) {
 	next, err = with(s, s.mu.RLocker(), name, func(c *collection) (next string, err error) {
-		records, next, err = c.fill(page.ForList(limit), cursor)
+		records, next, err = c.fill(exact.PageForList(limit), cursor)
 		return next, err
 	})
 	return records, next, err
 }
 
 // fill returns the records that follow a cursor and fit on a page, and the cursor of the next page.
-func (c *collection) fill(p *page.Page, cursor string) (records []vector.Record, next string, err error) {
+func (c *collection) fill(p *exact.Page, cursor string) (records []vector.Record, next string, err error) {
 	last, err := strconv.ParseUint(cmp.Or(cursor, "0"), 10, 64)
 	if err != nil {
 		return nil, "", retrieval.ErrCursor

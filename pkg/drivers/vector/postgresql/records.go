@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
-	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact/page"
+	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
 )
 
 // Upsert and delete lock their rows in the order of the IDs, so that two writes cannot deadlock.
@@ -53,7 +53,7 @@ func (s *store) Delete(ctx context.Context, name string, ids []string, _ retriev
 // DeleteMatching examines one page of the records.
 func (s *store) DeleteMatching(ctx context.Context, name string, f *filter.Expr, w retrieval.Write) (vector.Written, error) {
 	return with(ctx, s, name, func(c collection) (vector.Written, error) {
-		p := page.ForDelete()
+		p := exact.PageForDelete()
 		last, err := s.endOfPage(ctx, c, w.Resume, p)
 		if err != nil {
 			return vector.Written{}, err
@@ -71,7 +71,7 @@ func (s *store) delete(ctx context.Context, c collection, condition string, args
 
 // endOfPage fills p with the records whose IDs follow after, and returns the last ID. It reads only their sizes, and
 // that of metadata is after compression.
-func (s *store) endOfPage(ctx context.Context, c collection, after string, p *page.Page) (last string, err error) {
+func (s *store) endOfPage(ctx context.Context, c collection, after string, p *exact.Page) (last string, err error) {
 	rows, err := s.pool.Query(ctx, fmt.Sprintf(`SELECT id, coalesce(pg_column_size(metadata), 0) + coalesce(octet_length(payload), 0)
 		FROM %s WHERE id > $1 ORDER BY id LIMIT %d`, c.table, p.Limit+1), after)
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *store) List(ctx context.Context, name, cursor string, limit int) (recor
 		return nil, "", retrieval.ErrCursor
 	}
 	next, err = read(ctx, s, name, func(c collection) (string, error) {
-		stored := page.ForList(limit) // it keeps the server from sending much more than fits
+		stored := exact.PageForList(limit) // it keeps the server from sending much more than fits
 		end, err := s.endOfPage(ctx, c, cursor, stored)
 		if err != nil {
 			return "", err
@@ -104,7 +104,7 @@ func (s *store) List(ctx context.Context, name, cursor string, limit int) (recor
 			return "", err
 		}
 		defer rows.Close()
-		for received := page.ForList(limit); rows.Next(); {
+		for received := exact.PageForList(limit); rows.Next(); {
 			var size vector.ResponseSize
 			r, err := scanRecord(rows, &size)
 			if err != nil {

@@ -10,14 +10,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
-	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact/page"
 )
 
 // List returns the records in the order of their IDs. The cursor is the last ID.
 func (s *store) List(ctx context.Context, name, cursor string, limit int) (records []vector.Record, next string, err error) {
 	err = s.within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) error {
 		records, next = nil, ""
-		p := page.ForList(limit)
+		p := exact.PageForList(limit)
 		return each(ctx, tx, func(rows *sql.Rows) error {
 			r, _, err := scanRecord(rows, c.Dimensions)
 			if err != nil {
@@ -64,7 +63,7 @@ func (s *store) DeleteMatching(ctx context.Context, name string, f *filter.Expr,
 
 // matching returns the IDs that pass a filter on the page after a position, and the cursor of the next page.
 func matching(ctx context.Context, tx *sql.Tx, c *collection, f *filter.Expr, after position) (ids []string, next string, err error) {
-	p, last := page.ForDelete(), after
+	p, last := exact.PageForDelete(), after
 	err = each(ctx, tx, func(rows *sql.Rows) error {
 		var at position
 		var id string

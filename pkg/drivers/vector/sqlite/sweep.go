@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
-	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact/page"
+	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
 )
 
 // DeleteCollection deletes the collection's row and a first page of its records, and leaves the others to sweep. No
@@ -57,7 +57,7 @@ func (s *store) sweep(ctx context.Context) (more bool, err error) {
 // purge deletes one page of the rows of a deleted collection. It begins with the newest, which are nearest to the end
 // of the file, so that shrinking has the least to move.
 func purge(ctx context.Context, tx *sql.Tx, id int64) error {
-	p := page.ForDelete()
+	p := exact.PageForDelete()
 	for _, table := range []struct{ name, size string }{{"vector_records", "bytes"}, {"vector_writes", "octet_length(deleted_ids)"}} {
 		var doomed []int64
 		err := each(ctx, tx, func(rows *sql.Rows) error {

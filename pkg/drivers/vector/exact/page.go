@@ -1,5 +1,6 @@
-// Package page limits how much of a collection one call of a driver goes through.
-package page
+package exact
+
+// This file limits how much of a collection one call of a driver goes through.
 
 const (
 	// maxListedBytes keeps a page below the 4 MiB that a gRPC client accepts by default.
@@ -20,11 +21,11 @@ type Page struct {
 	bytes, maxBytes int64
 }
 
-// ForList returns an empty page of a listing.
-func ForList(limit int) *Page { return &Page{Limit: limit, maxBytes: maxListedBytes} }
+// PageForList returns an empty page of a listing.
+func PageForList(limit int) *Page { return &Page{Limit: limit, maxBytes: maxListedBytes} }
 
-// ForDelete returns an empty page for one step of a deletion.
-func ForDelete() *Page { return &Page{Limit: maxDeletedRecords, maxBytes: maxDeletedBytes} }
+// PageForDelete returns an empty page for one step of a deletion.
+func PageForDelete() *Page { return &Page{Limit: maxDeletedRecords, maxBytes: maxDeletedBytes} }
 
 // Add takes a record of that size, and reports whether it fits. The first always does, and none after a refusal.
 func (p *Page) Add(bytes int64) bool {
