@@ -5,7 +5,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/history/replay"
-	"github.com/hyperdapr/dapr/pkg/history/workersdk/stacktrace"
+	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 )
@@ -53,7 +53,7 @@ func noticeOfActivity(req *protos.ActivityRequest) notice.Notice {
 func withError(n notice.Notice, failure *protos.TaskFailureDetails, stack string) notice.Notice {
 	n.ErrorType = failure.GetErrorType()
 	n.Cause = failure.GetErrorMessage()
-	if frame, found := stacktrace.Own(stack); found {
+	if frame, found := workersdk.OwnFrame(stack); found {
 		n.At = frame.String()
 	}
 	return n

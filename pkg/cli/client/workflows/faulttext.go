@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/history/workersdk/stacktrace"
+	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 )
 
 var (
@@ -36,7 +36,7 @@ func (f *Fault) Cause() string {
 
 // Line returns the user's own line in the stack, such as "app.py:12 in charge", or "".
 func (f *Fault) Line() string {
-	frame, found := stacktrace.Own(f.Stack)
+	frame, found := workersdk.OwnFrame(f.Stack)
 	if !found {
 		return ""
 	}

@@ -1,11 +1,12 @@
-// Package stacktrace finds the user's own line in a stack trace of Python, JavaScript, Go, Java or .NET.
-package stacktrace
+package workersdk
 
 import (
 	"regexp"
 	"strconv"
 	"strings"
 )
+
+// This file finds the user's own line in a stack trace of Python, JavaScript, Go, Java or .NET.
 
 // Frame is a line of source code in a stack trace.
 type Frame struct {
@@ -63,9 +64,9 @@ var formats = []format{
 	},
 }
 
-// Own returns the innermost frame that belongs to neither a dependency nor the language's runtime. Of a chain of errors,
+// OwnFrame returns the innermost frame that belongs to neither a dependency nor the language's runtime. Of a chain of errors,
 // it takes the first that the trace shows with such a frame, and in Python the last. It reports false if there is none.
-func Own(stack string) (own Frame, found bool) {
+func OwnFrame(stack string) (own Frame, found bool) {
 	previous := ""
 	for line := range strings.Lines(stack) {
 		if len(line) > longestLine {

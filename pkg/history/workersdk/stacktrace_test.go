@@ -1,11 +1,11 @@
-package stacktrace_test
+package workersdk_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/history/workersdk/stacktrace"
+	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 )
 
 var stacks = []struct{ name, stack, want string }{
@@ -49,7 +49,7 @@ main.(*shop).charge({0xa1, 0xc0})
 
 func TestOwn(t *testing.T) {
 	for _, c := range stacks {
-		frame, found := stacktrace.Own(c.stack)
+		frame, found := workersdk.OwnFrame(c.stack)
 		if assert.Equal(t, c.want != "", found, c.name) && found {
 			assert.Equal(t, c.want, frame.String(), c.name)
 		}
@@ -61,7 +61,7 @@ func FuzzOwn(f *testing.F) {
 		f.Add(c.stack)
 	}
 	f.Fuzz(func(t *testing.T, stack string) {
-		frame, found := stacktrace.Own(stack)
+		frame, found := workersdk.OwnFrame(stack)
 		if !found {
 			assert.Zero(t, frame)
 			return
