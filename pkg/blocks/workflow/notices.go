@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 )
@@ -40,7 +39,7 @@ func (b *Block) hintAtUnknownWait(ctx context.Context) []symptom.Symptom {
 		return nil
 	}
 	instance, err := b.records.Load(ctx, *id)
-	if err != nil || len(instance.Inbox) > 0 || len(steps.Open(instance.History)) > 0 {
+	if err != nil || len(instance.Inbox) > 0 || len(workflowhistory.OpenStepsOf(instance.History)) > 0 {
 		return nil
 	}
 	if p := workflowhistory.ProgressOf(instance.History); p.Ended == nil && p.Stall == nil && p.Suspension == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
+	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
@@ -109,7 +109,7 @@ func (b *Block) addSlotWaits(ctx context.Context, facts *explain.Facts) {
 	for _, r := range reportsOf(b.o.AppID) {
 		queued = append(queued, r.Queued...)
 	}
-	for _, e := range steps.Open(slices.Concat(facts.History, facts.Inbox)) {
+	for _, e := range workflowhistory.OpenStepsOf(slices.Concat(facts.History, facts.Inbox)) {
 		if e.GetTaskScheduled() == nil || len(facts.Queued) > explain.MaxWaits {
 			continue
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -64,7 +63,7 @@ func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowF
 // hasOnlyEvents reports whether a history has failed with starting events, but without a step from which to rerun it.
 func hasOnlyEvents(history []*event) bool {
 	hasFailed := workflowhistory.ProgressOf(history).Status(nil) == failed
-	return hasFailed && slices.ContainsFunc(history, raised.IsStarting) && !slices.ContainsFunc(history, steps.Begins)
+	return hasFailed && slices.ContainsFunc(history, raised.IsStarting) && !slices.ContainsFunc(history, workflowhistory.Begins)
 }
 
 // serveRerun serves methodRerun.

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/history/historytest"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
+	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
@@ -39,7 +39,7 @@ func goSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowRes
 func pythonSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
 	all := slices.Concat(past, news)
 	for i, e := range all {
-		if e.GetExecutionResumed() != nil && steps.Suspension(all[:i]) == nil {
+		if e.GetExecutionResumed() != nil && workflowhistory.Suspension(all[:i]) == nil {
 			return &protos.WorkflowResponse{Actions: completion(protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED)}
 		}
 	}
@@ -48,7 +48,7 @@ func pythonSDK(past, news []*protos.HistoryEvent, replay replay) *protos.Workflo
 		fits := func(a *protos.WorkflowAction) bool {
 			return a.GetId() == e.GetEventId() && proto.Equal(a.GetCreateTimer().GetFireAt(), e.GetTimerCreated().GetFireAt())
 		}
-		if !steps.Endless(e) || slices.ContainsFunc(replay(fitting, news[:1]).GetActions(), fits) {
+		if !workflowhistory.Endless(e) || slices.ContainsFunc(replay(fitting, news[:1]).GetActions(), fits) {
 			fitting = append(fitting, e)
 		}
 	}
@@ -274,7 +274,7 @@ func TestANewStepTakesTheNumberOfAnEndlessTimer(t *testing.T) {
 	} {
 		withSDK(t, pythonSDK, map[string]task.Workflow{"w": await}, func(t *testing.T, env *environment) {
 			require.NoError(t, env.create("w", "a"))
-			require.True(t, slices.ContainsFunc(env.history("a"), steps.Endless))
+			require.True(t, slices.ContainsFunc(env.history("a"), workflowhistory.Endless))
 			env.deploy(map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 				_, _ = sum(step(c))
 				return await(c)

@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
 	"github.com/hyperdapr/dapr/pkg/history/replay"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
@@ -195,7 +194,7 @@ func (f *Facts) openSteps() (open, timeouts []*event) {
 		add(e)
 	}
 	for _, at := range all.Open() {
-		if steps.Begins(events[at]) {
+		if workflowhistory.Begins(events[at]) {
 			open = append(open, events[at])
 		}
 	}
@@ -444,7 +443,7 @@ func (f *Facts) timeLimit(activity wait) string {
 
 func (f *Facts) ofTimer(w wait, e *event, call *workflowhistory.Call) wait {
 	timer := e.GetTimerCreated()
-	if !steps.Endless(e) {
+	if !workflowhistory.Endless(e) {
 		w.Until = timer.GetFireAt().AsTime()
 	}
 	w.Kind, w.Name, w.Remedy = "timer", timer.GetName(), firesByItself

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
@@ -21,7 +20,7 @@ func (f *Facts) HiddenFailures() (failed []workflowapi.FailedStep) {
 	}
 	begun := make(map[int32]*event)
 	for _, e := range slices.Backward(f.History) {
-		if steps.Begins(e) && e.GetTimerCreated() == nil {
+		if workflowhistory.Begins(e) && e.GetTimerCreated() == nil {
 			begun[e.GetEventId()] = e
 		} else if failures.Is(e) && failures.AttemptOf(e) > 0 {
 			results = append(results, e)

@@ -8,7 +8,6 @@ import (
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 )
 
 // Is reports whether an event is the failure of an activity or a child.
@@ -81,7 +80,7 @@ func lastFailures(history []*protos.HistoryEvent) (failures []failure, newSteps 
 				step := workflowhistory.FailedStep{ID: id, Child: t.child, Message: workflowhistory.FailureText(details), Type: details.GetErrorType()}
 				failed[t] = append(failed[t], failure{step, at, newSteps})
 			}
-		case !steps.Begins(e), workflowhistory.IsPause(e):
+		case !workflowhistory.Begins(e), workflowhistory.IsPause(e):
 		case len(failed[t]) > 0:
 			tasks[e.GetEventId()] = t
 			failed[t] = failed[t][1:]

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 )
 
 // This file makes the history of a new workflow instance that goes on from an event of a finished one.
@@ -48,7 +47,7 @@ func RerunExists(id string) error {
 // RerunHistory returns the history of the new instance, which shares no memory with the source's.
 //
 // It ends with the request's event and the steps that began together with it. The caller commits it with an empty
-// inbox and starts what steps.Open finds in it; a turn is not needed. Timers keep their time, so one that is over
+// inbox and starts what workflowhistory.OpenStepsOf finds in it; a turn is not needed. Timers keep their time, so one that is over
 // fires at once. Children that run again get IDs below newID.
 func RerunHistory(source []*protos.HistoryEvent, req *protos.RerunWorkflowFromEventRequest, newID string, now time.Time) ([]*protos.HistoryEvent, error) {
 	at, err := find(source, req)
@@ -56,11 +55,11 @@ func RerunHistory(source []*protos.HistoryEvent, req *protos.RerunWorkflowFromEv
 		return nil, err
 	}
 	end := at + 1
-	for end < len(source) && steps.Begins(source[end]) {
+	for end < len(source) && workflowhistory.Begins(source[end]) {
 		end++
 	}
 	history := copies(source[:end], newID, now)
-	for _, e := range steps.Open(history) {
+	for _, e := range workflowhistory.OpenStepsOf(history) {
 		restart(e, req.GetSourceInstanceID(), newID, now)
 	}
 	if err := overwrite(history[at], req); err != nil {
@@ -82,7 +81,7 @@ func find(source []*event, req *protos.RerunWorkflowFromEventRequest) (int, erro
 	}
 	named := func(e *event) bool { return int64(e.GetEventId()) == int64(req.GetEventID()) }
 	for at, e := range slices.Backward(source[:ended]) { // a step may have replaced an endless timer
-		if named(e) && steps.Begins(e) {
+		if named(e) && workflowhistory.Begins(e) {
 			return at, nil
 		}
 	}

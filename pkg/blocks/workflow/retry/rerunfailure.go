@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 )
 
 // RerunFailed is a failed instance, with what only the caller can find out about it.
@@ -67,7 +66,7 @@ func (f RerunFailed) Rerun(newID string, force bool, now time.Time) (history, in
 		history = append(history, workflowhistory.Reopening{Time: now, Ahead: true}.Event())
 	}
 	inbox = slices.DeleteFunc(copies(plan.Inbox, newID, now), func(e *event) bool { return e.GetExecutionResumed() != nil })
-	for _, e := range steps.Open(slices.Concat(history, inbox)) {
+	for _, e := range workflowhistory.OpenStepsOf(slices.Concat(history, inbox)) {
 		restart(e, f.ID, newID, now)
 	}
 	return history, inbox, nil
@@ -103,7 +102,7 @@ func hasOnlyFailuresOf(events []*event, plan Plan) bool {
 	for _, s := range plan.Failed {
 		removed[s.Begun.GetEventId()] = true
 	}
-	return maps.Equal(failedSteps(events), removed) && !slices.ContainsFunc(events, steps.Begins) && !mayHaveEffects(events)
+	return maps.Equal(failedSteps(events), removed) && !slices.ContainsFunc(events, workflowhistory.Begins) && !mayHaveEffects(events)
 }
 
 // forgetFrom ends the history before a turn. The inbox has the raised events since then, and the successful results of the
@@ -134,7 +133,7 @@ func (f RerunFailed) checkRepetitions(events []*event) error {
 		return refuse("send the event %.100q again", events[at].GetEventSent().GetName())
 	}
 	failed := failedSteps(f.History)
-	for _, e := range steps.Open(events) {
+	for _, e := range workflowhistory.OpenStepsOf(events) {
 		switch name := (Step{Begun: e}).Name(); {
 		case e.GetTimerCreated() != nil:
 		case !failed[e.GetEventId()]:

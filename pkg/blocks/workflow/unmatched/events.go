@@ -16,7 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
@@ -175,7 +174,7 @@ func (w *Watcher) examine(id string, instance *record.Instance) (found []symptom
 	}
 	// An event may be early while the workflow has other work.
 	busy := len(instance.Inbox) > 0 || progress.Suspension != nil ||
-		slices.ContainsFunc(steps.Open(instance.History), func(e *protos.HistoryEvent) bool { return e.GetTimerCreated() == nil })
+		slices.ContainsFunc(workflowhistory.OpenStepsOf(instance.History), func(e *protos.HistoryEvent) bool { return e.GetTimerCreated() == nil })
 	cleared = len(instance.Inbox) == 0
 	for _, u := range workflowhistory.UnconsumedEvents(instance.History) {
 		name := u.Event.GetEventRaised().GetName()

@@ -1,4 +1,4 @@
-package steps_test
+package workflowhistory_test
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/hyperdapr/dapr/pkg/history/historytest"
-	"github.com/hyperdapr/dapr/pkg/history/workflowhistory/steps"
+	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 )
 
 func TestOpen(t *testing.T) {
@@ -18,7 +18,7 @@ func TestOpen(t *testing.T) {
 		`taskFailed{taskScheduledId:0}`, `childWorkflowInstanceCompleted{taskScheduledId:3}`, `timerFired{timerId:4}`, `eventRaised{name:"GO"}`,
 	)
 	var open []int32
-	for _, e := range steps.Open(history) {
+	for _, e := range workflowhistory.OpenStepsOf(history) {
 		open = append(open, e.GetEventId())
 	}
 	assert.Equal(t, []int32{1, 2, 6, 7}, open)
@@ -28,5 +28,5 @@ func TestAStepReplacesTheEndlessTimerWithItsNumber(t *testing.T) {
 	const wait = `timerCreated{fireAt{seconds:253402300799} externalEvent{name:"go"}}`
 	history := historytest.History(t, `eventId:1 `+wait, `eventId:2 `+wait,
 		`eventRaised{name:"go"}`, `eventId:1 taskScheduled{}`, `eventId:2 taskScheduled{}`, `eventRaised{name:"go"}`)
-	assert.Equal(t, history[3:5], steps.Open(history))
+	assert.Equal(t, history[3:5], workflowhistory.OpenStepsOf(history))
 }
