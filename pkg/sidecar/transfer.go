@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/network/deadpeer/lateproxy"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -43,7 +43,7 @@ func (o *Options) limitToTransfer() error {
 func (s *Sidecar) startPatience() time.Duration {
 	runsOnce := s.o.transfer || s.lookupEnv.get(joinapi.Variable) == joinapi.ModeHolder
 	if runsOnce && s.o.Mode == ModeKubernetes {
-		return lateproxy.Timeout
+		return deadpeer.LateProxyTimeout
 	}
 	return 0
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/network/deadpeer/lateproxy"
+	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -56,10 +56,10 @@ func checkPostgreSQL(ctx context.Context, args []string, env service.LookupEnv, 
 // checkPatiently is pgstore.Check, but waits for a proxy that starts beside this process.
 func checkPatiently(ctx context.Context, source pgstore.Source) (jobs int, notes map[string]string, err error) {
 	const pause = 250 * time.Millisecond
-	deadline := time.Now().Add(lateproxy.Timeout)
+	deadline := time.Now().Add(deadpeer.LateProxyTimeout)
 	for {
 		jobs, notes, err = pgstore.Check(ctx, source)
-		mayPass := lateproxy.MayCause(err) && time.Now().Before(deadline)
+		mayPass := deadpeer.LateProxyMayCause(err) && time.Now().Before(deadline)
 		if !mayPass || !backoff.Sleep(ctx, pause) {
 			return jobs, notes, err
 		}
