@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/ownaddress"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // hostIPVariable names the address that the sidecar announces.
@@ -47,7 +47,7 @@ func (s *Sidecar) hostAddress() string {
 	// Connecting a UDP socket sends nothing. It only selects a source address.
 	conn, err := net.Dial("udp", "192.0.2.1:9") // reserved for documentation by RFC 5737
 	if err != nil {
-		if external := ownaddress.List().External(); len(external) > 0 {
+		if external := socket.OwnAddresses().External(); len(external) > 0 {
 			return external[0].Addr().String()
 		}
 		return "127.0.0.1"
@@ -64,7 +64,7 @@ func (s *Sidecar) actorHostAddress() string {
 	if userHasChosen || s.o.Mode != ModeStandalone || s.o.Network != nil {
 		return s.announcedAddress()
 	}
-	if own := ownaddress.List().External(); len(own) > 1 {
+	if own := socket.OwnAddresses().External(); len(own) > 1 {
 		ctx, cancel := context.WithTimeout(context.Background(), placementLookupTimeout)
 		defer cancel()
 		host, _, _ := net.SplitHostPort(s.o.PlacementAddresses[0])

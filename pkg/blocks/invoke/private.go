@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/ownaddress"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -69,5 +69,5 @@ func (p *privateSidecars) find(ctx context.Context, to peer.Target) peer.Target 
 
 func isThisMachine(ctx context.Context, host string) bool {
 	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the call reports an unknown name
-	return slices.ContainsFunc(addresses, ownaddress.List().Has)
+	return slices.ContainsFunc(addresses, socket.OwnAddresses().Has)
 }

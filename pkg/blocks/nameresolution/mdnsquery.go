@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/ownaddress"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -43,7 +43,7 @@ func browse(ctx context.Context, appID string, known []string, found func(addres
 	if err != nil {
 		return nil //nolint:nilerr // as above
 	}
-	own := ownaddress.List()
+	own := socket.OwnAddresses()
 	var running sync.WaitGroup
 	var sent outcome
 	for network, group := range map[string]string{"udp4": "224.0.0.251", "udp6": "ff02::fb"} {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/ownaddress"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // connectTimeout limits the check of an address.
@@ -57,7 +57,7 @@ type responder struct {
 
 // address returns where to call the sidecar. A container on several networks announces the same address on each, which
 // the other networks cannot reach. The source of its response then replaces that address.
-func (r responder) address(ctx context.Context, own ownaddress.Networks, known []string) (_ string, ok bool) {
+func (r responder) address(ctx context.Context, own socket.OwnNetworks, known []string) (_ string, ok bool) {
 	announced := r.announced.String()
 	source := netip.AddrPortFrom(r.source, r.announced.Port()).String()
 	_, sameSubnet := own.Beside(r.announced.Addr())

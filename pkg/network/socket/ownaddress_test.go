@@ -1,4 +1,4 @@
-package ownaddress_test
+package socket_test
 
 import (
 	"net/netip"
@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/ownaddress"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 func TestAContainerOnSeveralNetworks(t *testing.T) {
-	var n ownaddress.Networks
+	var n socket.OwnNetworks
 	for _, p := range []string{"127.0.0.1/8", "fe80::2/64", "fd00::2/64", "10.1.0.2/24", "10.2.0.2/24"} {
 		n = append(n, netip.MustParsePrefix(p))
 	}

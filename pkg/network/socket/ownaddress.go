@@ -1,5 +1,4 @@
-// Package ownaddress knows the IP addresses of this machine.
-package ownaddress
+package socket
 
 import (
 	"net"
@@ -7,12 +6,14 @@ import (
 	"slices"
 )
 
-// Networks are the addresses of a machine, each with the prefix length of its subnet.
-type Networks []netip.Prefix
+// This file knows the IP addresses of this machine.
 
-// List returns the addresses of the interfaces that are up. It leaves out what the system does not reveal.
-func List() Networks {
-	var all Networks
+// OwnNetworks are the addresses of a machine, each with the prefix length of its subnet.
+type OwnNetworks []netip.Prefix
+
+// OwnAddresses returns the addresses of the interfaces that are up. It leaves out what the system does not reveal.
+func OwnAddresses() OwnNetworks {
+	var all OwnNetworks
 	interfaces, _ := net.Interfaces()
 	for _, i := range interfaces {
 		if i.Flags&net.FlagUp == 0 {
@@ -29,12 +30,12 @@ func List() Networks {
 }
 
 // Has reports whether ip is an address of the machine itself.
-func (n Networks) Has(ip netip.Addr) bool {
+func (n OwnNetworks) Has(ip netip.Addr) bool {
 	return ip.IsLoopback() || slices.ContainsFunc(n, func(p netip.Prefix) bool { return p.Addr() == ip.Unmap() })
 }
 
 // Beside returns the machine's address in the subnet of ip, if it has one.
-func (n Networks) Beside(ip netip.Addr) (_ netip.Addr, found bool) {
+func (n OwnNetworks) Beside(ip netip.Addr) (_ netip.Addr, found bool) {
 	for _, p := range n {
 		if p.Contains(ip.Unmap()) {
 			return p.Addr(), true
@@ -44,8 +45,8 @@ func (n Networks) Beside(ip netip.Addr) (_ netip.Addr, found bool) {
 }
 
 // External returns the addresses that other machines can use: those of IPv4, or without any, those of IPv6.
-func (n Networks) External() Networks {
-	var v4, v6 Networks
+func (n OwnNetworks) External() OwnNetworks {
+	var v4, v6 OwnNetworks
 	for _, p := range n {
 		switch ip := p.Addr(); {
 		case !ip.IsGlobalUnicast():
