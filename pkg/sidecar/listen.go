@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
 	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
@@ -41,7 +41,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 		}
 		for _, host := range hosts {
 			h, err := listen("http", host, o.HTTPPort, "--dapr-http-port")
-			if errors.Is(err, sockerr.NoSuchAddress) && len(hosts) > 1 {
+			if errors.Is(err, socket.ErrNoSuchAddress) && len(hosts) > 1 {
 				continue // such as ::1 on a machine without IPv6
 			}
 			if err != nil {

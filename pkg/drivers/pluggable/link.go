@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/network/sameuser"
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -163,7 +163,7 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	switch {
-	case errors.Is(err, sockerr.Refused), errors.Is(err, syscall.ENOENT):
+	case errors.Is(err, socket.ErrRefused), errors.Is(err, syscall.ENOENT):
 		return nil, fmt.Errorf("no program listens on the socket %s: %w", path, errAbsent)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("%w: let the sidecar's user write to the socket", err)

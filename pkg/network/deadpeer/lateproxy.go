@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // This file says how a Job waits for a proxy in its pod, such as that of Cloud SQL or of a service mesh.
@@ -22,5 +22,5 @@ func LateProxyMayCause(err error) bool {
 	if dial, ok := errors.AsType[*net.OpError](err); ok && errors.Is(dial, os.ErrNotExist) {
 		return true
 	}
-	return errors.Is(err, sockerr.Refused) || sockerr.IsReset(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return errors.Is(err, socket.ErrRefused) || socket.IsReset(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // rejectedWithin is how soon a call must fail for a protocol mismatch to be the cause. During a longer call, another
@@ -121,5 +121,5 @@ func (a attempt) diagnose(ctx context.Context, err error, unsent bool) error {
 func isMismatch(err error) bool { return errors.As(err, new(*mismatchError)) }
 
 func wasCutOff(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || sockerr.IsReset(err)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || socket.IsReset(err)
 }

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/hyperdapr/dapr/pkg/network/idleconn"
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // client calls an app that speaks HTTP/1.1 without TLS. The goroutine of the caller itself
@@ -148,7 +148,7 @@ func (c *clientConn) closedByApp() bool { return c.reused && c.left == maxHeader
 // reading everything. A request in several parts may have been read in part, and a late reset may be a server that
 // aborts a running request.
 func (c *clientConn) resetUnread(err error) bool {
-	return sockerr.IsReset(err) && c.left == maxHeader && c.writes == 1 && time.Since(c.began) < unreadWithin
+	return socket.IsReset(err) && c.left == maxHeader && c.writes == 1 && time.Since(c.began) < unreadWithin
 }
 
 // Write implements io.Writer for out.

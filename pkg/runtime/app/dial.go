@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/network/socket"
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
 )
 
 const (
@@ -57,7 +56,7 @@ func (o *Options) dialer() dialer {
 	isTaken := o.PortIsTaken
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if isTaken != nil && isTaken() {
-			return nil, dialError(sockerr.Refused)
+			return nil, dialError(socket.ErrRefused)
 		}
 		return connect(ctx, network, address)
 	}
@@ -65,7 +64,7 @@ func (o *Options) dialer() dialer {
 
 // isRefused reports whether the error means that nothing listens on the app's port.
 func isRefused(err error) bool {
-	return errors.Is(err, sockerr.Refused) || errors.Is(err, ErrNotListening)
+	return errors.Is(err, socket.ErrRefused) || errors.Is(err, ErrNotListening)
 }
 
 // isUnknownHost reports whether DNS has responded that the app's host does not exist, as Docker's does for a stopped container.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 // hangTime is how long a connection to 127.0.0.1 may take before the sidecar looks for the reason.
@@ -62,5 +62,5 @@ func (d *loopbackDialer) dial(ctx context.Context, network, _ string) (net.Conn,
 	case d.hasListener(d.port):
 		return connect(ctx, loopback)
 	}
-	return nil, dialError(sockerr.Refused)
+	return nil, dialError(socket.ErrRefused)
 }

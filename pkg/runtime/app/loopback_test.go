@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 func TestAConnectionToLoopbackHangs(t *testing.T) {
@@ -18,7 +18,7 @@ func TestAConnectionToLoopbackHangs(t *testing.T) {
 		want                      error
 	}{
 		"the app listens on IPv6":         {mirrored: true, listens: true, onIPv6: true},
-		"the app has crashed":             {mirrored: true, want: sockerr.Refused},
+		"the app has crashed":             {mirrored: true, want: socket.ErrRefused},
 		"the app stands at a breakpoint":  {mirrored: true, listens: true, want: context.DeadlineExceeded},
 		"the system refuses closed ports": {onIPv6: true, want: context.DeadlineExceeded},
 	} {
@@ -32,7 +32,7 @@ func TestAConnectionToLoopbackHangs(t *testing.T) {
 				case tt.onIPv6:
 					return new(net.TCPConn), nil
 				}
-				return nil, sockerr.Refused
+				return nil, socket.ErrRefused
 			}
 			began := time.Now()
 			for range 2 {

@@ -1,4 +1,4 @@
-package sockerr_test
+package socket_test
 
 import (
 	"net"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/sockerr"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 )
 
 func TestTheCodesOfRealSockets(t *testing.T) {
@@ -19,12 +19,12 @@ func TestTheCodesOfRealSockets(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
 	_, err = net.Dial("tcp", l.Addr().String())
-	require.ErrorIs(t, err, sockerr.Refused)
+	require.ErrorIs(t, err, socket.ErrRefused)
 
 	require.NoError(t, server.SetLinger(0))
 	require.NoError(t, server.Close())
 	_, err = client.Read(make([]byte, 1))
-	require.True(t, sockerr.IsReset(err), err)
+	require.True(t, socket.IsReset(err), err)
 	_, err = client.Write([]byte("x"))
-	require.True(t, sockerr.IsReset(err), err)
+	require.True(t, socket.IsReset(err), err)
 }
