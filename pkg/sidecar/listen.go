@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/network/socket"
-	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
 	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
@@ -102,7 +101,7 @@ func (l *listeners) bindSockets(o *Options) error {
 		face string
 		to   *[]net.Listener
 	}{{"http", &l.http}, {"grpc", &l.grpc}} {
-		ln, err := unixsocket.Listen(unixsocket.Path(o.UnixDomainSocket, o.AppID, s.face))
+		ln, err := socket.ListenUnix(socket.UnixPath(o.UnixDomainSocket, o.AppID, s.face))
 		if err != nil {
 			return err
 		}

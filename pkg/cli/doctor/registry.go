@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
-	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
 
@@ -71,8 +71,8 @@ func staleSockets(i instances.Instance) []string {
 	}
 	var stale []string
 	for _, face := range []string{"http", "grpc"} {
-		path := unixsocket.Path(i.SocketDir, i.AppID, face)
-		if dead, err := unixsocket.Stale(path); err == nil && dead {
+		path := socket.UnixPath(i.SocketDir, i.AppID, face)
+		if dead, err := socket.StaleUnix(path); err == nil && dead {
 			stale = append(stale, path)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -191,7 +191,7 @@ func (f Footprint) sweep() error {
 	_, err := instances.List(f.Registry) // removes the entries of sidecars that have ended
 	errs := []error{err, os.RemoveAll(f.takenPortFile())}
 	for _, path := range f.Sockets {
-		if stale, err := unixsocket.Stale(path); err == nil && stale { // else it belongs to another run
+		if stale, err := socket.StaleUnix(path); err == nil && stale { // else it belongs to another run
 			errs = append(errs, os.Remove(path))
 		}
 	}

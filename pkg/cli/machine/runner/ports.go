@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
-	"github.com/hyperdapr/dapr/pkg/network/socket/unixsocket"
+	"github.com/hyperdapr/dapr/pkg/network/socket"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -120,7 +120,7 @@ func (p *ports) reserve(o *RunOptions, chosen bool, avoid []int) error {
 // for those of the new sidecar.
 func (o *RunOptions) checkSockets() error {
 	for _, path := range sidecarapi.Sockets(o.UnixDomainSocket, o.AppID) {
-		if stale, err := unixsocket.Stale(path); err == nil && !stale {
+		if stale, err := socket.StaleUnix(path); err == nil && !stale {
 			return fmt.Errorf("the app %s already runs with the socket %s: stop it, or choose another directory with %s", o.AppID, path, o.option("unix-domain-socket"))
 		}
 	}

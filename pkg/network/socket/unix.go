@@ -1,6 +1,4 @@
-// Package unixsocket listens on unix domain sockets. It replaces socket files that
-// killed processes left behind.
-package unixsocket
+package socket
 
 import (
 	"errors"
@@ -12,18 +10,21 @@ import (
 	"syscall"
 )
 
+// This file listens on unix domain sockets. It replaces socket files that
+// killed processes left behind.
+
 // maxPath is the maximum length of a socket's path on all systems, in bytes.
 const maxPath = 103
 
-// Path returns the path of a sidecar's socket. The protocol is "http" or "grpc".
-func Path(dir, appID, protocol string) string {
+// UnixPath returns the path of a sidecar's socket. The protocol is "http" or "grpc".
+func UnixPath(dir, appID, protocol string) string {
 	return filepath.Join(dir, "dapr-"+appID+"-"+protocol+".socket")
 }
 
-// Listen listens on a socket. It replaces the socket of a process that has ended, but
+// ListenUnix listens on a socket. It replaces the socket of a process that has ended, but
 // returns an error if another process uses the socket or the file is not a socket.
 // Closing the listener removes the file.
-func Listen(path string) (net.Listener, error) {
+func ListenUnix(path string) (net.Listener, error) {
 	if len(path) > maxPath {
 		return nil, fmt.Errorf("unix socket %s: the path has %d bytes, but the maximum is %d: choose a shorter --unix-domain-socket", path, len(path), maxPath)
 	}
@@ -41,7 +42,7 @@ func Listen(path string) (net.Listener, error) {
 }
 
 func removeStale(path string) error {
-	stale, err := Stale(path)
+	stale, err := StaleUnix(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -57,9 +58,9 @@ func removeStale(path string) error {
 
 var errNoSocket = errors.New("the file is not a socket")
 
-// Stale reports whether no process listens on the socket. The error wraps
+// StaleUnix reports whether no process listens on the socket. The error wraps
 // fs.ErrNotExist if there is no such file.
-func Stale(path string) (bool, error) {
+func StaleUnix(path string) (bool, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return false, err
