@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -138,8 +137,8 @@ func (d *directory) receive(m *member, h *placementv1.Host, caller *security.ID)
 		d.renew(m)
 		return nil
 	}
-	if h.GetOperation() == reachability.Found && m.standing != nil && m.host != nil {
-		finding, err := reachability.ReadFinding(h)
+	if h.GetOperation() == placementapi.Found && m.standing != nil && m.host != nil {
+		finding, err := placementapi.ReadFinding(h)
 		if err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}

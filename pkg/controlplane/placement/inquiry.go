@@ -7,7 +7,7 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 )
 
 const (
@@ -15,7 +15,7 @@ const (
 	surveyEvery = 2 * time.Second
 	// stalledAfter is how much later than its probes have ended a finding may arrive. After that, its sidecar or placement
 	// is busy, and neither its own finding nor those about it count.
-	stalledAfter = reachability.ProbeLimit / 2
+	stalledAfter = placementapi.ProbeLimit / 2
 	// maxBystanders limits the sidecars that probe the replicas of an app without being one.
 	maxBystanders = 8
 )
@@ -28,7 +28,7 @@ type inquiry struct {
 	appID string
 	// doubted has the parts that call for another survey. Each probes the store and the scheduler, but peers only if
 	// they are in doubt, because that costs more.
-	doubted reachability.Parts
+	doubted placementapi.Parts
 	// involved has the sidecars that have lately failed to reach a replica, or have not been reached.
 	involved map[*member]bool
 	timer    *time.Timer
@@ -40,11 +40,11 @@ type survey struct {
 	number   uint64
 	began    time.Time
 	waiting  map[*member]bool
-	findings map[*member]reachability.Finding
+	findings map[*member]placementapi.Finding
 }
 
 // found handles a finding of a member.
-func (n *namespace) found(m *member, f reachability.Finding) {
+func (n *namespace) found(m *member, f placementapi.Finding) {
 	if f.Number == 0 {
 		n.alarm(m, f)
 		return
@@ -64,19 +64,19 @@ func (n *namespace) found(m *member, f reachability.Finding) {
 	}
 }
 
-func (n *namespace) alarm(m *member, f reachability.Finding) {
+func (n *namespace) alarm(m *member, f placementapi.Finding) {
 	if f.Lacks != 0 && hasActors(m.host) {
 		n.inquire(m.host.GetId(), f.Lacks)
 	}
 	for _, other := range n.members {
 		if other.standing != nil && hasActors(other.host) && slices.Contains(f.Unreached, other.host.GetName()) {
-			n.inquire(other.host.GetId(), reachability.Peers, m, other)
+			n.inquire(other.host.GetId(), placementapi.PartPeers, m, other)
 		}
 	}
 }
 
 // inquire asks for a survey of an app. It begins an inquiry if there is none.
-func (n *namespace) inquire(appID string, parts reachability.Parts, involved ...*member) {
+func (n *namespace) inquire(appID string, parts placementapi.Parts, involved ...*member) {
 	q := n.inquiries[appID]
 	if q == nil {
 		q = &inquiry{namespace: n, appID: appID, involved: make(map[*member]bool)}
@@ -127,8 +127,8 @@ func (q *inquiry) begin() {
 		delete(q.inquiries, q.appID)
 		return
 	}
-	s := &survey{number: rand.Uint64() | 1, began: time.Now(), waiting: make(map[*member]bool), findings: make(map[*member]reachability.Finding)}
-	ask := func(members []*member, check reachability.Check) {
+	s := &survey{number: rand.Uint64() | 1, began: time.Now(), waiting: make(map[*member]bool), findings: make(map[*member]placementapi.Finding)}
+	ask := func(members []*member, check placementapi.Check) {
 		order := check.Order()
 		for _, m := range members {
 			if sent := m.offer(order); sent {
@@ -137,14 +137,14 @@ func (q *inquiry) begin() {
 		}
 	}
 	if replicas, bystanders := q.sidecars(); len(replicas) > 1 {
-		check := reachability.Check{Number: s.number}
-		if q.doubted&reachability.Peers != 0 {
-			for _, m := range replicas[:min(len(replicas), reachability.MaxPeers)] {
-				check.Peers = append(check.Peers, reachability.Peer{Address: m.host.GetName(), AppID: q.appID})
+		check := placementapi.Check{Number: s.number}
+		if q.doubted&placementapi.PartPeers != 0 {
+			for _, m := range replicas[:min(len(replicas), placementapi.MaxPeers)] {
+				check.Peers = append(check.Peers, placementapi.Peer{Address: m.host.GetName(), AppID: q.appID})
 			}
 			ask(bystanders[:min(len(bystanders), maxBystanders)], check)
 		}
-		check.Parts = reachability.Store | reachability.Scheduler
+		check.Parts = placementapi.PartStore | placementapi.PartScheduler
 		ask(replicas, check)
 	}
 	q.survey, q.doubted = s, 0
@@ -152,7 +152,7 @@ func (q *inquiry) begin() {
 		q.conclude()
 		return
 	}
-	q.after(reachability.ProbeLimit+stalledAfter, q.conclude)
+	q.after(placementapi.ProbeLimit+stalledAfter, q.conclude)
 }
 
 // conclude ends the survey, and acts on its findings.
@@ -187,7 +187,7 @@ func (q *inquiry) announce(m *member) {
 		return
 	}
 	q.changed = true
-	if sent := m.offer(reachability.SetAside(s.aside)); !sent {
+	if sent := m.offer(placementapi.SetAside(s.aside)); !sent {
 		q.doubted |= s.told | s.aside // so that there is another attempt
 		return
 	}
@@ -200,16 +200,16 @@ func (q *inquiry) announce(m *member) {
 }
 
 // planNext decides whether another survey follows. What all replicas lack is left to further alarms.
-func (q *inquiry) planNext(replicas []*member, lacks map[*member]reachability.Parts) {
-	some, all := reachability.Parts(0), reachability.All
+func (q *inquiry) planNext(replicas []*member, lacks map[*member]placementapi.Parts) {
+	some, all := placementapi.Parts(0), placementapi.AllParts
 	for _, m := range replicas {
 		some |= lacks[m]
 		all &= lacks[m]
 		q.doubted |= m.standing.aside
 		if !m.isAside() && !m.standing.worseSince.IsZero() {
-			q.doubted = reachability.All // those who would get its actors must lack nothing else
+			q.doubted = placementapi.AllParts // those who would get its actors must lack nothing else
 		}
-		if (lacks[m]|m.standing.aside)&reachability.Peers != 0 {
+		if (lacks[m]|m.standing.aside)&placementapi.PartPeers != 0 {
 			q.involved[m] = true
 		}
 	}

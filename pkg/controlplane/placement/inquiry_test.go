@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 )
 
 // handOver is the simulated time in which placement must act on an alarm. A call needs up to 8 seconds to fail, the
@@ -89,14 +88,14 @@ func (n *network) start(name, app string, s *standing, types ...string) *member 
 			case <-m.ended:
 				return
 			case <-calls:
-				if f, now := n.probe(name, reachability.All, strings.Split("abcde", "")); s != nil && f.Failed() && !strings.Contains(now.idle, name) {
+				if f, now := n.probe(name, placementapi.AllParts, strings.Split("abcde", "")); s != nil && f.Failed() && !strings.Contains(now.idle, name) {
 					send(f.Message())
 				}
 			case o := <-m.orders:
 				switch o.GetOperation() {
 				case placementapi.Update, placementapi.Change:
 					send(&placementv1.Host{Operation: placementv1.HostOperation_UPDATE, Version: new(o.GetVersion())})
-				case reachability.CheckOrder:
+				case placementapi.CheckOrder:
 					assert.NotNil(n.t, s, "a sidecar gets a check that it has not offered to take")
 					go func() { send(n.respond(name, o).Message()) }()
 				}
@@ -106,14 +105,14 @@ func (n *network) start(name, app string, s *standing, types ...string) *member 
 	return m
 }
 
-func (n *network) probe(name string, parts reachability.Parts, peers []string) (f reachability.Finding, now faults) {
+func (n *network) probe(name string, parts placementapi.Parts, peers []string) (f placementapi.Finding, now faults) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if strings.Contains(n.faults.store, name) {
-		f.Lacks |= parts & reachability.Store
+		f.Lacks |= parts & placementapi.PartStore
 	}
 	if strings.Contains(n.faults.scheduler, name) {
-		f.Lacks |= parts & reachability.Scheduler
+		f.Lacks |= parts & placementapi.PartScheduler
 	}
 	for _, peer := range peers {
 		if peer != name && (strings.Contains(n.faults.cuts, name+peer) || strings.Contains(n.faults.busy, peer)) {
@@ -123,8 +122,8 @@ func (n *network) probe(name string, parts reachability.Parts, peers []string) (
 	return f, n.faults
 }
 
-func (n *network) respond(name string, order *placementv1.PlacementOrder) reachability.Finding {
-	check, err := reachability.ReadCheck(order)
+func (n *network) respond(name string, order *placementv1.PlacementOrder) placementapi.Finding {
+	check, err := placementapi.ReadCheck(order)
 	assert.NoError(n.t, err)
 	var peers []string
 	for _, p := range check.Peers {
@@ -136,10 +135,10 @@ func (n *network) respond(name string, order *placementv1.PlacementOrder) reacha
 	n.mu.Unlock()
 	f.Number = check.Number
 	if f.Failed() {
-		f.Took = reachability.ProbeLimit
+		f.Took = placementapi.ProbeLimit
 	}
 	if strings.Contains(now.busy, name) {
-		time.Sleep(reachability.ProbeLimit)
+		time.Sleep(placementapi.ProbeLimit)
 	}
 	time.Sleep(f.Took)
 	return f
@@ -262,7 +261,7 @@ func TestHandOverDoesNotFlap(t *testing.T) {
 	simulate(t, "a new leader", func(n *network) {
 		n.set(faults{store: "a"})
 		n.replicas("b")
-		n.still(func() { n.start("a", "carts", newStanding(reachability.Store), "Cart") })
+		n.still(func() { n.start("a", "carts", newStanding(placementapi.PartStore), "Cart") })
 		n.set(faults{})
 		n.expect(calm+handOver, "ab")
 	})
@@ -311,7 +310,7 @@ func TestRandomFaultsComeToRest(t *testing.T) {
 				hosts, _ := n.table("Cart")
 				require.NotEmpty(n.t, hosts, "%+v", f)
 				for _, host := range strings.Split(hosts, "") {
-					found, _ := n.probe(host, reachability.All, strings.Split(hosts, ""))
+					found, _ := n.probe(host, placementapi.AllParts, strings.Split(hosts, ""))
 					require.False(n.t, found.Failed(), "%s of %s with %+v", host, hosts, f)
 				}
 				n.still(func() {})
@@ -323,8 +322,8 @@ func TestRandomFaultsComeToRest(t *testing.T) {
 func TestMalformedFindingEndsTheStream(t *testing.T) {
 	simulate(t, "", func(n *network) {
 		m := n.start("a", "carts", newStanding(0), "Cart")
-		require.ErrorContains(n.t, n.d.receive(m, &placementv1.Host{Operation: reachability.Found}, nil), "read the finding")
-		tooMany := reachability.Finding{Unreached: make([]string, reachability.MaxPeers+1)}
+		require.ErrorContains(n.t, n.d.receive(m, &placementv1.Host{Operation: placementapi.Found}, nil), "read the finding")
+		tooMany := placementapi.Finding{Unreached: make([]string, placementapi.MaxPeers+1)}
 		require.ErrorContains(n.t, n.d.receive(m, tooMany.Message(), nil), "the limit is 16")
 	})
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -78,9 +77,9 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 // negotiate responds to the first report with the terms, so that a refused sidecar gets none.
 func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatusServer, m *member, md metadata.MD, caller *security.ID) error {
 	header := placementapi.Metadata(s.directory.terms())
-	if aside, offered := reachability.Offered(md); offered {
+	if aside, offered := placementapi.OffersReachability(md); offered {
 		m.standing = newStanding(aside)
-		header = metadata.Join(header, reachability.Offer(0))
+		header = metadata.Join(header, placementapi.OfferReachability(0))
 	}
 	host, err := stream.Recv()
 	if err != nil {

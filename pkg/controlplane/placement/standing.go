@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 )
 
 const (
@@ -23,32 +23,32 @@ const (
 // standing is what placement knows of the reach of a sidecar.
 type standing struct {
 	// failed has the last failure of each part.
-	failed map[reachability.Parts]time.Time
+	failed map[placementapi.Parts]time.Time
 	// worseSince is the start of the surveys in which it has been worse than another replica, or zero.
 	worseSince time.Time
 	// aside has the parts for which it is left out of the tables, and told those that its sidecar knows of.
-	aside, told reachability.Parts
+	aside, told placementapi.Parts
 	// hold is how long these parts must pass before it returns.
 	hold     time.Duration
 	returned time.Time
 }
 
 // newStanding returns that of a sidecar which an earlier stream has left aside for some parts, or for none.
-func newStanding(aside reachability.Parts) *standing {
-	s := &standing{failed: make(map[reachability.Parts]time.Time), aside: aside, told: aside, hold: calm}
+func newStanding(aside placementapi.Parts) *standing {
+	s := &standing{failed: make(map[placementapi.Parts]time.Time), aside: aside, told: aside, hold: calm}
 	s.fail(aside, time.Now())
 	return s
 }
 
-func (s *standing) fail(parts reachability.Parts, at time.Time) {
-	for part := reachability.Store; part <= reachability.Peers; part <<= 1 {
+func (s *standing) fail(parts placementapi.Parts, at time.Time) {
+	for part := placementapi.PartStore; part <= placementapi.PartPeers; part <<= 1 {
 		if parts&part != 0 {
 			s.failed[part] = at
 		}
 	}
 }
 
-func (s *standing) failedAfter(t time.Time) (parts reachability.Parts) {
+func (s *standing) failedAfter(t time.Time) (parts placementapi.Parts) {
 	for part, at := range s.failed {
 		if at.After(t) {
 			parts |= part
@@ -57,7 +57,7 @@ func (s *standing) failedAfter(t time.Time) (parts reachability.Parts) {
 	return parts
 }
 
-func (s *standing) setAside(parts reachability.Parts, now time.Time) {
+func (s *standing) setAside(parts placementapi.Parts, now time.Time) {
 	switch {
 	case s.aside != 0:
 	case now.Sub(s.returned) < relapse:
@@ -71,11 +71,11 @@ func (s *standing) setAside(parts reachability.Parts, now time.Time) {
 func (m *member) isAside() bool { return m.standing != nil && m.standing.aside != 0 }
 
 // judge updates the standing of an app's replicas after a survey. lacks has those whose response counts.
-func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now time.Time) {
+func judge(replicas []*member, lacks map[*member]placementapi.Parts, began, now time.Time) {
 	// A witness is in the tables, and has just shown what it can reach.
 	type witness struct {
 		*member
-		failed reachability.Parts
+		failed placementapi.Parts
 	}
 	var witnesses []witness
 	served := false
@@ -84,7 +84,7 @@ func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now 
 		m.standing.fail(parts, now)
 		if responded && !m.isAside() {
 			// Peers need no calm: their probes use new connections, and an earlier blame may have been wrong.
-			lately := m.standing.failedAfter(now.Add(-calm)) &^ reachability.Peers
+			lately := m.standing.failedAfter(now.Add(-calm)) &^ placementapi.PartPeers
 			witnesses = append(witnesses, witness{m, parts | lately})
 		}
 		served = served || !m.isAside() && parts == 0
@@ -92,7 +92,7 @@ func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now 
 	for _, m := range replicas {
 		s := m.standing
 		parts, responded := lacks[m]
-		var worse reachability.Parts
+		var worse placementapi.Parts
 		for _, w := range witnesses {
 			better := w.failed&^parts == 0
 			if more := parts &^ w.failed &^ worse; better && more != 0 && shareType(m, w.member) {
@@ -126,10 +126,10 @@ func shareType(a, b *member) bool {
 // blame returns what each replica lacks that has a finding. Findings of other sidecars only break ties, so that no app
 // can move the actors of another.
 //
-// If one replica cannot reach another, either may be at fault. So blame gives reachability.Peers to one replica after the other,
+// If one replica cannot reach another, either may be at fault. So blame gives placementapi.PartPeers to one replica after the other,
 // until all the rest reach each other.
-func blame(replicas []*member, findings map[*member]reachability.Finding) map[*member]reachability.Parts {
-	lacks := make(map[*member]reachability.Parts)
+func blame(replicas []*member, findings map[*member]placementapi.Finding) map[*member]placementapi.Parts {
+	lacks := make(map[*member]placementapi.Parts)
 	byAddress := make(map[string]*member)
 	for _, m := range replicas {
 		if f, responded := findings[m]; responded {
@@ -169,7 +169,7 @@ func blame(replicas []*member, findings map[*member]reachability.Finding) map[*m
 				cmp.Compare(a.host.GetName(), b.host.GetName()),
 			)
 		})
-		lacks[worst] |= reachability.Peers
+		lacks[worst] |= placementapi.PartPeers
 		cuts = slices.DeleteFunc(cuts, func(c cut) bool { return c.from == worst || c.to == worst })
 	}
 	return lacks

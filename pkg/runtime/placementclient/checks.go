@@ -7,7 +7,7 @@ import (
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
 )
 
@@ -23,7 +23,7 @@ func (c *Client) leftOut(v *view) []string {
 }
 
 // aside returns the parts for which the tables of a view leave this sidecar out.
-func (c *Client) aside(v *view) reachability.Parts {
+func (c *Client) aside(v *view) placementapi.Parts {
 	if len(c.leftOut(v)) == 0 {
 		return 0
 	}
@@ -49,7 +49,7 @@ func (c *Client) offerChecks() metadata.MD {
 	if c.o.Checker == nil {
 		return nil
 	}
-	return reachability.Offer(c.o.Checker.Aside())
+	return placementapi.OfferReachability(c.o.Checker.Aside())
 }
 
 // agreeOnChecks reads from placement's header whether it has accepted the offer.
@@ -57,11 +57,11 @@ func (s *stream) agreeOnChecks(header metadata.MD) {
 	if s.o.Checker == nil {
 		return
 	}
-	if _, accepted := reachability.Offered(header); !accepted || s.terms == nil {
+	if _, accepted := placementapi.OffersReachability(header); !accepted || s.terms == nil {
 		s.o.Checker.SetAside(0)
 		return
 	}
-	s.checks, s.findings = make(chan reachability.Check, 1), make(chan reachability.Finding)
+	s.checks, s.findings = make(chan placementapi.Check, 1), make(chan placementapi.Finding)
 }
 
 // serveChecks returns when ctx ends, or at once if the stream has no checks.
@@ -75,7 +75,7 @@ func (s *stream) serveChecks(ctx context.Context) {
 // takeCheck passes on the check in an order. It does not wait, because the responses to heartbeats arrive on the
 // same stream.
 func (s *stream) takeCheck(order *placementv1.PlacementOrder) error {
-	check, err := reachability.ReadCheck(order)
+	check, err := placementapi.ReadCheck(order)
 	if err != nil {
 		return err
 	}

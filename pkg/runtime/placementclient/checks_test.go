@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
 )
 
@@ -28,7 +27,7 @@ type fixedPlacement struct {
 
 	header   metadata.MD
 	hosts    []string
-	findings chan reachability.Finding
+	findings chan placementapi.Finding
 
 	listener *bufconn.Listener
 	server   *grpc.Server
@@ -74,8 +73,8 @@ func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDap
 		if err != nil {
 			return err
 		}
-		if h.GetOperation() == reachability.Found {
-			f, _ := reachability.ReadFinding(h)
+		if h.GetOperation() == placementapi.Found {
+			f, _ := placementapi.ReadFinding(h)
 			p.findings <- f
 		}
 	}
@@ -83,7 +82,7 @@ func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDap
 
 func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 	leases := placementapi.Metadata(placementapi.Terms{Lease: time.Hour})
-	checks := metadata.Join(leases, reachability.Offer(0))
+	checks := metadata.Join(leases, placementapi.OfferReachability(0))
 	for name, c := range map[string]struct {
 		header metadata.MD
 		hosts  []string
@@ -96,7 +95,7 @@ func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				placement := &fixedPlacement{header: c.header, hosts: c.hosts, findings: make(chan reachability.Finding, 100)}
+				placement := &fixedPlacement{header: c.header, hosts: c.hosts, findings: make(chan placementapi.Finding, 100)}
 				placement.start(t)
 
 				var probes atomic.Int64
@@ -109,12 +108,12 @@ func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 				time.Sleep(time.Minute)
 				require.Zero(t, probes.Load())
 
-				checker.Suspect(reachability.Store)
+				checker.Suspect(placementapi.PartStore)
 				time.Sleep(time.Minute)
 				require.EqualValues(t, c.probes, probes.Load())
 				require.Len(t, placement.findings, c.probes)
 				if c.probes > 0 {
-					require.Equal(t, reachability.Finding{Lacks: reachability.Store, Took: time.Second}, <-placement.findings)
+					require.Equal(t, placementapi.Finding{Lacks: placementapi.PartStore, Took: time.Second}, <-placement.findings)
 				}
 			})
 		})

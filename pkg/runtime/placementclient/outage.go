@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -18,7 +18,7 @@ type outage struct {
 	// replicated is set if the app had several hosts in the last tables.
 	replicated bool
 	// aside has the parts for which the last tables left this sidecar out.
-	aside reachability.Parts
+	aside placementapi.Parts
 	// storeless is set if the latest probe of the store has failed.
 	storeless bool
 }
@@ -43,7 +43,7 @@ func (c *Client) CutOffFrom() string {
 	v := c.view.Load()
 	parts := c.aside(v) | v.outage.aside
 	if v.outage.storeless {
-		parts |= reachability.Store
+		parts |= placementapi.PartStore
 	}
 	return parts.String()
 }

@@ -14,21 +14,20 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient/selfcheck"
 )
 
 func TestAnOutageCutsOffOnlyAReplicaThatHasLostMore(t *testing.T) {
 	const step = 2*storeProbePause + time.Second
-	header := metadata.Join(placementapi.Metadata(placementapi.Terms{Lease: time.Hour}), reachability.Offer(0))
+	header := metadata.Join(placementapi.Metadata(placementapi.Terms{Lease: time.Hour}), placementapi.OfferReachability(0))
 	for name, c := range map[string]struct {
 		hosts                   []string
-		aside                   reachability.Parts
+		aside                   placementapi.Parts
 		withStore, withoutStore string
 	}{
 		"two replicas":     {hosts: []string{"a:1", "b:1"}, withoutStore: "its state store"},
 		"the only replica": {hosts: []string{"a:1"}},
-		"left out before":  {hosts: []string{"b:1"}, aside: reachability.Peers, withStore: "other replicas", withoutStore: "other replicas"},
+		"left out before":  {hosts: []string{"b:1"}, aside: placementapi.PartPeers, withStore: "other replicas", withoutStore: "other replicas"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

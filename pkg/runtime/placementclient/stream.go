@@ -17,7 +17,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
 )
 
 const (
@@ -47,8 +46,8 @@ type stream struct {
 	orders chan *placementv1.PlacementOrder
 	acks   chan *placementv1.Host
 	// checks and findings are nil unless both ends know package reachability.
-	checks   chan reachability.Check
-	findings chan reachability.Finding
+	checks   chan placementapi.Check
+	findings chan placementapi.Finding
 	// reported has the types of the last report. After open, only send uses it.
 	reported []string
 	// announced is the version of the last tables of this stream, or nil.
@@ -272,9 +271,9 @@ func (s *stream) receive(ctx context.Context) error {
 					}
 				}
 			})
-		case order.GetOperation() == reachability.AsideOrder && s.checks != nil:
-			s.o.Checker.SetAside(reachability.ReadAside(order))
-		case order.GetOperation() == reachability.CheckOrder && s.checks != nil:
+		case order.GetOperation() == placementapi.AsideOrder && s.checks != nil:
+			s.o.Checker.SetAside(placementapi.ReadAside(order))
+		case order.GetOperation() == placementapi.CheckOrder && s.checks != nil:
 			if err := s.takeCheck(order); err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/placementapi/reachability"
+	"github.com/hyperdapr/dapr/pkg/protocol/placementapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -35,7 +35,7 @@ type Options struct {
 	// Store and Scheduler return an error if that part cannot be reached. They are nil if the sidecar has none.
 	Store, Scheduler func(context.Context) error
 	// Peer returns an error if another sidecar cannot be reached.
-	Peer func(context.Context, reachability.Peer) error
+	Peer func(context.Context, placementapi.Peer) error
 	Log  *slog.Logger
 }
 
@@ -45,12 +45,12 @@ type Checker struct {
 	wake chan struct{}
 
 	mu        sync.Mutex
-	suspected reachability.Check
-	aside     reachability.Parts
+	suspected placementapi.Check
+	aside     placementapi.Parts
 
 	// Only the goroutine that responds to checks uses the following fields.
 
-	logged   reachability.Finding
+	logged   placementapi.Finding
 	loggedAt time.Time
 }
 
@@ -58,7 +58,7 @@ type Checker struct {
 func New(o Options) *Checker { return &Checker{o: o, wake: make(chan struct{}, 1)} }
 
 // Suspect notes that a call of the store or the scheduler has failed. It does not block.
-func (c *Checker) Suspect(p reachability.Parts) {
+func (c *Checker) Suspect(p placementapi.Parts) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.suspected.Parts |= p
@@ -66,10 +66,10 @@ func (c *Checker) Suspect(p reachability.Parts) {
 }
 
 // SuspectPeer notes that a call of another sidecar has got no response. It does not block.
-func (c *Checker) SuspectPeer(p reachability.Peer) {
+func (c *Checker) SuspectPeer(p placementapi.Peer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.suspected.Peers) < reachability.MaxPeers && !slices.Contains(c.suspected.Peers, p) {
+	if len(c.suspected.Peers) < placementapi.MaxPeers && !slices.Contains(c.suspected.Peers, p) {
 		c.suspected.Peers = append(c.suspected.Peers, p)
 	}
 	c.wakeUp()
@@ -80,14 +80,14 @@ func (c *Checker) wakeUp() {
 }
 
 // Aside returns the parts for which placement leaves this sidecar out of the tables.
-func (c *Checker) Aside() reachability.Parts {
+func (c *Checker) Aside() placementapi.Parts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.aside
 }
 
 // SetAside records and logs what placement has decided.
-func (c *Checker) SetAside(p reachability.Parts) {
+func (c *Checker) SetAside(p placementapi.Parts) {
 	c.mu.Lock()
 	old := c.aside
 	c.aside = p
@@ -101,10 +101,10 @@ func (c *Checker) SetAside(p reachability.Parts) {
 	}
 }
 
-// LacksStore probes the store for up to reachability.ProbeLimit, and reports whether that has failed. It needs no
+// LacksStore probes the store for up to placementapi.ProbeLimit, and reports whether that has failed. It needs no
 // call of Serve.
 func (c *Checker) LacksStore(ctx context.Context) bool {
-	finding, _ := c.probe(ctx, reachability.Check{Parts: reachability.Store}, reachability.ProbeLimit)
+	finding, _ := c.probe(ctx, placementapi.Check{Parts: placementapi.PartStore}, placementapi.ProbeLimit)
 	return finding.Failed()
 }
 
@@ -115,8 +115,8 @@ type Link struct {
 	// Replicated reports whether an app has several hosts. If not, there is nothing to hand over, and so no alarm.
 	Replicated func(appID string) bool
 	// Checks come from placement, and Findings go there.
-	Checks   <-chan reachability.Check
-	Findings chan<- reachability.Finding
+	Checks   <-chan placementapi.Check
+	Findings chan<- placementapi.Finding
 }
 
 // Serve raises alarms and responds to checks until ctx ends. Calls must not overlap.
@@ -129,8 +129,8 @@ func (c *Checker) Serve(ctx context.Context, l Link) {
 		case <-ctx.Done():
 			return
 		case check := <-l.Checks:
-			check.Peers = slices.DeleteFunc(check.Peers, func(p reachability.Peer) bool { return p.Address == l.Address })
-			finding, causes := c.probe(ctx, check, reachability.ProbeLimit)
+			check.Peers = slices.DeleteFunc(check.Peers, func(p placementapi.Peer) bool { return p.Address == l.Address })
+			finding, causes := c.probe(ctx, check, placementapi.ProbeLimit)
 			if ctx.Err() == nil {
 				c.log(finding, causes)
 				l.send(ctx, finding)
@@ -139,7 +139,7 @@ func (c *Checker) Serve(ctx context.Context, l Link) {
 	}
 }
 
-func (l Link) send(ctx context.Context, f reachability.Finding) {
+func (l Link) send(ctx context.Context, f placementapi.Finding) {
 	select {
 	case l.Findings <- f:
 	case <-ctx.Done():
@@ -155,12 +155,12 @@ func (c *Checker) raiseAlarms(ctx context.Context, l Link) {
 		}
 		c.mu.Lock()
 		check := c.suspected
-		c.suspected = reachability.Check{}
+		c.suspected = placementapi.Check{}
 		c.mu.Unlock()
 		if !l.Replicated(l.AppID) {
 			check.Parts = 0
 		}
-		check.Peers = slices.DeleteFunc(check.Peers, func(p reachability.Peer) bool { return !l.Replicated(p.AppID) })
+		check.Peers = slices.DeleteFunc(check.Peers, func(p placementapi.Peer) bool { return !l.Replicated(p.AppID) })
 		if finding, _ := c.probe(ctx, check, alarmAfter); finding.Failed() && ctx.Err() == nil {
 			l.send(ctx, finding)
 		}
@@ -169,13 +169,13 @@ func (c *Checker) raiseAlarms(ctx context.Context, l Link) {
 }
 
 // probe runs the probes of a check for up to limit. It also returns a text for each that has failed.
-func (c *Checker) probe(ctx context.Context, check reachability.Check, limit time.Duration) (reachability.Finding, []string) {
+func (c *Checker) probe(ctx context.Context, check placementapi.Check, limit time.Duration) (placementapi.Finding, []string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var (
 		running sync.WaitGroup
 		mu      sync.Mutex
-		finding = reachability.Finding{Number: check.Number}
+		finding = placementapi.Finding{Number: check.Number}
 		causes  []string
 	)
 	start := func(name string, probe func(context.Context) error, failed func()) {
@@ -193,7 +193,7 @@ func (c *Checker) probe(ctx context.Context, check reachability.Check, limit tim
 			causes = append(causes, name+" ("+err.Error()+")")
 		})
 	}
-	for part, probe := range map[reachability.Parts]func(context.Context) error{reachability.Store: c.o.Store, reachability.Scheduler: c.o.Scheduler} {
+	for part, probe := range map[placementapi.Parts]func(context.Context) error{placementapi.PartStore: c.o.Store, placementapi.PartScheduler: c.o.Scheduler} {
 		if check.Parts&part != 0 && probe != nil {
 			start(part.String(), probe, func() { finding.Lacks |= part })
 		}
@@ -231,7 +231,7 @@ func await(done <-chan struct{}, limit time.Duration) (took time.Duration) {
 	return took
 }
 
-func (c *Checker) log(f reachability.Finding, causes []string) {
+func (c *Checker) log(f placementapi.Finding, causes []string) {
 	same := f.Lacks == c.logged.Lacks && slices.Equal(f.Unreached, c.logged.Unreached)
 	if !f.Failed() || same && time.Since(c.loggedAt) < logAgain {
 		return

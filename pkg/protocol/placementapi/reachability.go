@@ -1,12 +1,4 @@
-// Package reachability is our addition to the placement protocol with which a sidecar that is cut off hands over its actors.
-//
-// A sidecar that cannot reach something sends a [Finding] without a number: an alarm. Placement then sends a [Check]
-// to the replicas of the app, and compares their findings. It leaves a replica out of the tables while others can
-// serve what that one cannot, and says so with [SetAside]. Actors move in an ordinary round, under the same leases.
-//
-// The addition needs the leases of package placementapi. Both ends offer it in the metadata of the stream, and
-// neither sends these messages unless the other has.
-package reachability
+package placementapi
 
 import (
 	"encoding/json"
@@ -20,6 +12,15 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 )
+
+// This file is our addition to the placement protocol with which a sidecar that is cut off hands over its actors.
+//
+// A sidecar that cannot reach something sends a [Finding] without a number: an alarm. Placement then sends a [Check]
+// to the replicas of the app, and compares their findings. It leaves a replica out of the tables while others can
+// serve what that one cannot, and says so with [SetAside]. Actors move in an ordinary round, under the same leases.
+//
+// The addition needs the leases of package placementapi. Both ends offer it in the metadata of the stream, and
+// neither sends these messages unless the other has.
 
 const (
 	// ProbeLimit is how long a sidecar waits for the responses to the probes of a Check.
@@ -43,11 +44,11 @@ type Parts uint8
 
 // The parts. Store is the state store of actors, and Peers are the other replicas of the app.
 const (
-	Store Parts = 1 << iota
-	Scheduler
-	Peers
+	PartStore Parts = 1 << iota
+	PartScheduler
+	PartPeers
 
-	All = Store | Scheduler | Peers
+	AllParts = PartStore | PartScheduler | PartPeers
 )
 
 // String names the parts as those of one sidecar, such as "its state store and the scheduler".
@@ -61,12 +62,14 @@ func (p Parts) String() string {
 	return strings.Join(names, " and ")
 }
 
-// Offer returns the metadata that offers the addition. A sidecar passes the parts for which it is set aside, so that a
+// OfferReachability returns the metadata that offers the addition. A sidecar passes the parts for which it is set aside, so that a
 // new leader does not give it actors. Placement passes none.
-func Offer(aside Parts) metadata.MD { return capability.Reachability.Offer(strconv.Itoa(int(aside))) }
+func OfferReachability(aside Parts) metadata.MD {
+	return capability.Reachability.Offer(strconv.Itoa(int(aside)))
+}
 
-// Offered returns the argument of Offer, and whether md has a readable offer.
-func Offered(md metadata.MD) (aside Parts, ok bool) {
+// OffersReachability returns the argument of OfferReachability, and whether md has a readable offer.
+func OffersReachability(md metadata.MD) (aside Parts, ok bool) {
 	text, ok := capability.Reachability.Value(md)
 	if !ok {
 		return 0, false
@@ -75,7 +78,7 @@ func Offered(md metadata.MD) (aside Parts, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	return Parts(n) & All, true
+	return Parts(n) & AllParts, true
 }
 
 // SetAside returns the order that tells a sidecar for which parts it is left out of the tables. None ends that.
@@ -84,7 +87,7 @@ func SetAside(p Parts) *placementv1.PlacementOrder {
 }
 
 // ReadAside returns the argument of SetAside.
-func ReadAside(order *placementv1.PlacementOrder) Parts { return Parts(order.GetVersion()) & All }
+func ReadAside(order *placementv1.PlacementOrder) Parts { return Parts(order.GetVersion()) & AllParts }
 
 // Peer is a sidecar that hosts actors.
 type Peer struct {
@@ -96,7 +99,7 @@ type Peer struct {
 type Check struct {
 	// Number is repeated in the Finding. It is not 0.
 	Number uint64 `json:"number"`
-	// Parts says whether to probe Store and Scheduler.
+	// Parts says whether to probe PartStore and PartScheduler.
 	Parts Parts `json:"parts,omitempty"`
 	// Peers are the sidecars to probe.
 	Peers []Peer `json:"peers,omitempty"`
@@ -124,7 +127,7 @@ func ReadCheck(order *placementv1.PlacementOrder) (c Check, err error) {
 type Finding struct {
 	// Number identifies the Check that the finding responds to. It is 0 for an alarm.
 	Number uint64 `json:"number,omitempty"`
-	// Lacks has Store and Scheduler if their probes have failed.
+	// Lacks has PartStore and PartScheduler if their probes have failed.
 	Lacks Parts `json:"lacks,omitempty"`
 	// Unreached has the addresses of the peers whose probes have failed.
 	Unreached []string `json:"unreached,omitempty"`
@@ -150,6 +153,6 @@ func ReadFinding(h *placementv1.Host) (f Finding, err error) {
 	if len(f.Unreached) > MaxPeers {
 		return Finding{}, fmt.Errorf("the finding names %d peers, and the limit is %d", len(f.Unreached), MaxPeers)
 	}
-	f.Lacks &= Store | Scheduler
+	f.Lacks &= PartStore | PartScheduler
 	return f, nil
 }
