@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	clientset "k8s.io/client-go/kubernetes"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/podapi/managedby"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 )
 
@@ -19,7 +19,7 @@ import (
 func CloseScheduler(ctx context.Context, cluster clientset.Interface, namespace, release string) error {
 	_, err := cluster.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: recovery.ConfigMap, Labels: map[string]string{managedby.Label: "Helm"},
+			Name: recovery.ConfigMap, Labels: map[string]string{podapi.ManagedByLabel: "Helm"},
 			Annotations: map[string]string{"meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": namespace},
 		},
 		Data: map[string]string{recovery.ImportingKey: "true"},

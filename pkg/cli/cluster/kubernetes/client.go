@@ -21,13 +21,13 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/protocol/podapi/managedby"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 	build "github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // FieldManager identifies this program as the owner of the fields it applies.
-const FieldManager = managedby.Value
+const FieldManager = podapi.ManagedByValue
 
 // reachTimeout bounds the first request, because an unreachable cluster often drops
 // packets instead of refusing the connection. The login does not count.

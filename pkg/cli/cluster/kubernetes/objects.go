@@ -17,12 +17,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/podapi/managedby"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // ManagedByLabel with the value FieldManager marks objects that this program created
 // outside a Helm release, and may delete.
-const ManagedByLabel = managedby.Label
+const ManagedByLabel = podapi.ManagedByLabel
 
 // CreatedHere reports whether this program created an object outside a Helm release.
 func CreatedHere(o *unstructured.Unstructured) bool {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/podapi/managedby"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -122,7 +122,7 @@ func (a App) service() *unstructured.Unstructured {
 
 func (a App) object(apiVersion, kind string, spec map[string]any) *unstructured.Unstructured {
 	labels := a.labels()
-	labels[managedby.Label] = managedby.Value
+	labels[podapi.ManagedByLabel] = podapi.ManagedByValue
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": apiVersion,
 		"kind":       kind,
