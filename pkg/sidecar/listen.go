@@ -85,7 +85,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 	}
 	if o.PreStopSocket != "" {
 		if l.preStop, err = o.listenPreStop(); err != nil {
-			return l, fmt.Errorf("the socket in %s: %w", podapi.Variable, err)
+			return l, fmt.Errorf("the socket in %s: %w", podapi.PreStopVariable, err)
 		}
 	}
 	if o.EnableProfiling {

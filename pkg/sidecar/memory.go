@@ -12,7 +12,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/podapi/podmemory"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 const (
@@ -43,7 +43,7 @@ func limitMemory(inCluster bool, env LookupEnv, log *slog.Logger) int64 {
 		chosen = debug.SetMemoryLimit(-1)
 	}
 	isDedicated := inCluster && !isInherited(os.DirFS("/"), container)
-	pod, _ := strconv.ParseInt(env.get(podmemory.Variable), 10, 64) // most pods have no such limit
+	pod, _ := strconv.ParseInt(env.get(podapi.MemoryLimitVariable), 10, 64) // most pods have no such limit
 	own := ownMemory(int64(container), chosen, pod, isDedicated)
 	if own > 0 && own < leastMemory {
 		log.Warn("the memory limit is too low for a sidecar: raise the container's limit, or GOMEMLIMIT with a unit as in 256MiB", "bytes", own)

@@ -313,7 +313,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.Var(&metricsPort, "metrics-port", "port of the metrics server")
 	f.StringVar(&o.MetricsAddress, "metrics-listen-address", "0.0.0.0", "address of the metrics server")
 	f.BoolVar(&o.Wait, "wait", false, "wait until the sidecar on the HTTP port is ready for calls, then exit")
-	f.BoolVar(&o.PreStop, podapi.Flag, false, "tell the sidecar in this container that its pod is terminating, then exit; for the preStop hook that the injector adds")
+	f.BoolVar(&o.PreStop, podapi.PreStopFlag, false, "tell the sidecar in this container that its pod is terminating, then exit; for the preStop hook that the injector adds")
 	f.BoolVar(&o.transfer, stateapi.ModeFlag, false, "run nothing of the app, and only serve dapr state export and import, which set this flag")
 	f.BoolVar(&o.Version, "version", false, "print the version")
 	f.BoolVar(&o.BuildInfo, "build-info", false, "print version and commit")
@@ -399,7 +399,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		return nil, &UsageError{"--log-level: " + err.Error()}
 	}
 	o.takenPortFile = env.get("DAPR_APP_PORT_TAKEN_FILE")
-	o.PreStopSocket = env.get(podapi.Variable)
+	o.PreStopSocket = env.get(podapi.PreStopVariable)
 	if o.Version || o.BuildInfo || o.Wait || o.PreStop {
 		return o, nil
 	}

@@ -28,7 +28,7 @@ func (o *Options) inPod() bool { return o.Mode == ModeKubernetes || o.PreStopSoc
 // requestDrain implements --pre-stop.
 func requestDrain(ctx context.Context, o *Options) error {
 	if o.PreStopSocket == "" {
-		return fmt.Errorf("--pre-stop needs the variable %s, which the injector gives a sidecar with this hook", podapi.Variable)
+		return fmt.Errorf("--pre-stop needs the variable %s, which the injector gives a sidecar with this hook", podapi.PreStopVariable)
 	}
 	ctx, cancel := context.WithTimeout(ctx, preStopTimeout)
 	defer cancel()

@@ -3,12 +3,12 @@
 package podapi
 
 const (
-	// Flag is the flag of daprd, without dashes, that makes it the hook.
-	Flag = "pre-stop"
-	// Variable names the unix domain socket on which the sidecar waits for the hook. It is no flag, because an older
+	// PreStopFlag is the flag of daprd, without dashes, that makes it the hook.
+	PreStopFlag = "pre-stop"
+	// PreStopVariable names the unix domain socket on which the sidecar waits for the hook. It is no flag, because an older
 	// sidecar would refuse that.
-	Variable = "DAPR_PRE_STOP_SOCKET"
-	// Socket is the injector's value of Variable. It is an abstract socket, because the container has no directory to
+	PreStopVariable = "DAPR_PRE_STOP_SOCKET"
+	// PreStopSocket is the injector's value of PreStopVariable. It is an abstract socket, because the container has no directory to
 	// write to.
-	Socket = "@dapr-pre-stop"
+	PreStopSocket = "@dapr-pre-stop"
 )

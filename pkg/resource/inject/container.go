@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/podapi/podmemory"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // Programs in the sidecar's image. The debugger is optional.
@@ -155,7 +155,7 @@ func (in *injection) variables() []corev1.EnvVar {
 		set(corev1.EnvVar{Name: joinapi.Variable, Value: mode})
 	}
 	if limit := in.sharedMemory(); limit > 0 {
-		set(corev1.EnvVar{Name: podmemory.Variable, Value: strconv.FormatInt(limit, 10)})
+		set(corev1.EnvVar{Name: podapi.MemoryLimitVariable, Value: strconv.FormatInt(limit, 10)})
 	}
 	if in.hasComponents() {
 		set(corev1.EnvVar{Name: socketsVariable, Value: in.ComponentsSocketsFolder})

@@ -13,8 +13,8 @@ func (in *injection) addPreStop(c *corev1.Container) {
 	if !in.native || needsWindows(&in.pod.Spec) { // Windows has no abstract sockets
 		return
 	}
-	c.Env = append(c.Env, corev1.EnvVar{Name: podapi.Variable, Value: podapi.Socket})
+	c.Env = append(c.Env, corev1.EnvVar{Name: podapi.PreStopVariable, Value: podapi.PreStopSocket})
 	c.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{
-		Exec: &corev1.ExecAction{Command: []string{program, "--" + podapi.Flag}},
+		Exec: &corev1.ExecAction{Command: []string{program, "--" + podapi.PreStopFlag}},
 	}}
 }
