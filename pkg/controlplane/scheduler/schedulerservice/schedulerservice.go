@@ -29,7 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
-	"github.com/hyperdapr/dapr/pkg/protocol/scaling/wakeup"
+	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
@@ -126,7 +126,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 		MaxMemory: o.maxMemory.bytes, MaxNamespaceMemory: o.maxNamespaceMemory.bytes, Notes: r.store, HasScaler: scalerListener != nil,
 		WakeAfterRestore: o.wakeAfterRestore,
 		WakesOnCall: func(ctx context.Context, namespace, appID string) (bool, error) {
-			return wakeup.OnCall(ctx, r.store, namespace, appID)
+			return scaling.WakesOnCall(ctx, r.store, namespace, appID)
 		},
 	})
 	server, admin := r.servers()
@@ -192,7 +192,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	schedulerapi.RegisterPermits(public, r.engine.Hold)
 	r.engine.RegisterEntries(public)
 	recovery.Register(public, r.store, r.router.authorize, r.engine)
-	wakeup.Register(public, r.store, r.router.authorize, r.engine.Watched)
+	scaling.RegisterWakeup(public, r.store, r.router.authorize, r.engine.Watched)
 	schedulerext.RegisterReports(public, r.engine.Demand())
 	schedulerext.RegisterDemand(public, r.engine.Demand())
 

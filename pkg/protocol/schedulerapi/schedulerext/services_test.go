@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/scaling/wakeup"
+	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
@@ -21,7 +21,7 @@ func TestMethodsNeverChange(t *testing.T) {
 	schedulerext.RegisterDemand(server, demand)
 	schedulerext.RegisterReports(server, demand)
 	schedulerext.RegisterReplica(server, nil)
-	wakeup.Register(server, nil, nil, nil)
+	scaling.RegisterWakeup(server, nil, nil, nil)
 	recovery.Register(server, nil, nil, nil)
 
 	streams := make(map[string]bool)

@@ -1,4 +1,4 @@
-package wakeup_test
+package scaling_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/scaling/wakeup"
+	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
@@ -32,7 +32,7 @@ func (n *notes) SetNote(_ context.Context, key, value string) error {
 
 func TestOnlyAnAppThatHasOptedInAndIsWatchedWakes(t *testing.T) {
 	stored, server := new(notes), grpc.NewServer()
-	wakeup.Register(server, stored, func(_ context.Context, _, appID string) error {
+	scaling.RegisterWakeup(server, stored, func(_ context.Context, _, appID string) error {
 		if appID == "stranger" {
 			return errors.New("the certificate is for another app")
 		}

@@ -1,8 +1,4 @@
-// Package wakeup tells a caller whether an app without replicas starts when it is called.
-//
-// Such an app has no sidecar that could say so. Its sidecars announce it while they run, with the app's actor types,
-// and the scheduler's store keeps one note for each namespace.
-package wakeup
+package scaling
 
 import (
 	"context"
@@ -20,6 +16,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
+// This file tells a caller whether an app without replicas starts when it is called.
+//
+// Such an app has no sidecar that could say so. Its sidecars announce it while they run, with the app's actor types,
+// and the scheduler's store keeps one note for each namespace.
+
 const (
 	// noteName ends the key of a namespace's note. It has the version of the format.
 	noteName = "wake-on-call-v1"
@@ -27,10 +28,10 @@ const (
 	maxNote = 256 << 10
 )
 
-// Register offers schedulerext.WakeupService. authorize says whether the caller may act as an app. watched says
+// RegisterWakeup offers schedulerext.WakeupService. authorize says whether the caller may act as an app. watched says
 // whether an autoscaler follows an app's demand, and must not block. No other app wakes, so the calls of a deleted app
 // fail at once, although its note stays.
-func Register(server grpc.ServiceRegistrar, notes recovery.Notes, authorize func(ctx context.Context, namespace, appID string) error, watched func(namespace, appID string) bool) {
+func RegisterWakeup(server grpc.ServiceRegistrar, notes recovery.Notes, authorize func(ctx context.Context, namespace, appID string) error, watched func(namespace, appID string) bool) {
 	h := &handlers{notes: notes, authorize: authorize, watched: watched}
 	schedulerext.Register(server, schedulerext.Unary(schedulerext.WakeupAnnounce, h.announce), schedulerext.Unary(schedulerext.WakeupFind, h.find))
 }
@@ -48,8 +49,8 @@ type note map[string][]string
 
 func keyOf(namespace string) string { return recovery.NotesOf(namespace) + noteName }
 
-// OnCall reports whether an app has announced that calls wake it.
-func OnCall(ctx context.Context, notes recovery.Notes, namespace, appID string) (bool, error) {
+// WakesOnCall reports whether an app has announced that calls wake it.
+func WakesOnCall(ctx context.Context, notes recovery.Notes, namespace, appID string) (bool, error) {
 	apps, err := read(ctx, notes, namespace)
 	_, known := apps[appID]
 	return known, err
