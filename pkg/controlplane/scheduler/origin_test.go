@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
@@ -66,9 +65,9 @@ func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 		w := start(t, newStore(), scheduler.Options{Notes: notes})
 		export := func() string {
 			var file bytes.Buffer
-			_, err := jobexport.Write(t.Context(), w.Admin(), &file)
+			_, err := schedulerapi.WriteExport(t.Context(), w.Admin(), &file)
 			require.NoError(t, err)
-			var header jobexport.Header
+			var header schedulerapi.ExportHeader
 			require.NoError(t, json.NewDecoder(&file).Decode(&header))
 			call := stateapi.ListCall{Owner: shopWith(""), EntriesQuery: stateapi.EntriesQuery{Export: true}}
 			page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, call)

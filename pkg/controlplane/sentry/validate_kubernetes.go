@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -169,7 +169,7 @@ func (v *podTokens) identify(ctx context.Context, pod *corev1.Pod) (security.ID,
 // isControlPlane reports whether an app id belongs to a control plane service.
 func isControlPlane(appID string) bool {
 	switch appID {
-	case security.Operator, security.Injector, security.Sentry, security.Placement, security.Scheduler, jobexport.BackupAppID:
+	case security.Operator, security.Injector, security.Sentry, security.Placement, security.Scheduler, schedulerapi.BackupAppID:
 		return true
 	}
 	return false

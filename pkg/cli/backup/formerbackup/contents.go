@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
@@ -65,13 +64,13 @@ func (c *Contents) AddExport(r io.Reader) {
 		return
 	}
 	lines := json.NewDecoder(in)
-	var header jobexport.Header
+	var header schedulerapi.ExportHeader
 	if lines.Decode(&header) != nil {
 		return
 	}
 	c.IDs[Scheduler] = header.SchedulerID
 	for {
-		var line jobexport.Line
+		var line schedulerapi.ExportLine
 		if lines.Decode(&line) != nil || line.Record == nil {
 			return
 		}

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
@@ -24,7 +23,7 @@ const maxExportSize = 4 << 30
 // Export writes the jobs of all namespaces, with their data and progress, and counts them. It is no snapshot:
 // a job that is created or deleted meanwhile may or may not be in it.
 func (s Scheduler) Export(ctx context.Context, w io.Writer) (int, error) {
-	total, err := jobexport.Write(ctx, s.admin, w)
+	total, err := schedulerapi.WriteExport(ctx, s.admin, w)
 	if _, fromScheduler := status.FromError(err); fromScheduler {
 		err = explain(err)
 	}
@@ -79,16 +78,16 @@ func readRecoded(in io.Reader) (Backup, error) {
 
 func readOurs(in io.Reader) (Backup, error) {
 	lines := json.NewDecoder(in)
-	var h jobexport.Header
-	if err := lines.Decode(&h); err != nil || h.Format != jobexport.Format {
+	var h schedulerapi.ExportHeader
+	if err := lines.Decode(&h); err != nil || h.Format != schedulerapi.ExportFormat {
 		return Backup{}, errNoExport
 	}
-	if h.Version != jobexport.Version {
-		return Backup{}, fmt.Errorf("it has version %d of the format, and this program reads version %d; use a newer dapr", h.Version, jobexport.Version)
+	if h.Version != schedulerapi.ExportVersion {
+		return Backup{}, fmt.Errorf("it has version %d of the format, and this program reads version %d; use a newer dapr", h.Version, schedulerapi.ExportVersion)
 	}
 	var records []schedulerapi.Record
 	for {
-		var l jobexport.Line
+		var l schedulerapi.ExportLine
 		switch err := decodeLine(lines, &l); {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			return Backup{}, fmt.Errorf("it is cut off after line %d; export again", len(records)+1)
@@ -105,7 +104,7 @@ func readOurs(in io.Reader) (Backup, error) {
 }
 
 // decodeLine refuses a code page, whose letters the decoder would replace in the names of jobs.
-func decodeLine(lines *json.Decoder, l *jobexport.Line) error {
+func decodeLine(lines *json.Decoder, l *schedulerapi.ExportLine) error {
 	var text json.RawMessage
 	if err := lines.Decode(&text); err != nil {
 		return err

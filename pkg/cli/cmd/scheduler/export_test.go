@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
 )
 
 func TestAnEmptyExportOfTheBuiltInSchedulerWarns(t *testing.T) {
@@ -47,8 +46,8 @@ func TestAnExportOfAnotherSchedulerKeepsTheFormerOne(t *testing.T) {
 		record := schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: new(schedulerv1.Job)}
 		require.NoError(t, opts.export(t.Context(), func(_ context.Context, w io.Writer) (int, error) {
 			write := json.NewEncoder(w).Encode
-			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version, SchedulerID: id}
-			return 1, errors.Join(write(header), write(jobexport.Line{Record: &record}), write(jobexport.Line{Total: new(1)}))
+			header := schedulerapi.ExportHeader{Format: schedulerapi.ExportFormat, Version: schedulerapi.ExportVersion, SchedulerID: id}
+			return 1, errors.Join(write(header), write(schedulerapi.ExportLine{Record: &record}), write(schedulerapi.ExportLine{Total: new(1)}))
 		}, path))
 	}
 	export("Cart", "a")

@@ -21,7 +21,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
@@ -96,7 +95,7 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 		return err
 	}
 	namespace := cmp.Or(p.Env.Get("NAMESPACE"), "default")
-	id := security.ID{TrustDomain: o.trustDomain, Namespace: namespace, AppID: jobexport.BackupAppID}
+	id := security.ID{TrustDomain: o.trustDomain, Namespace: namespace, AppID: schedulerapi.BackupAppID}
 	identity, err := p.Identity(id, cmp.Or(o.sentryAddress, "dapr-sentry."+namespace+".svc:443"), o.anchorsFile, o.mode == "kubernetes")
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
@@ -116,7 +115,9 @@ func (r *runner) attempt(ctx context.Context) error {
 	if err := r.prune(ctx, scheduler); err != nil {
 		return err
 	}
-	made, err := r.dir.add(func(w io.Writer) (int, error) { return jobexport.Write(ctx, warnOfDamage{scheduler, r.log}, w) })
+	made, err := r.dir.add(func(w io.Writer) (int, error) {
+		return schedulerapi.WriteExport(ctx, warnOfDamage{scheduler, r.log}, w)
+	})
 	if err != nil {
 		return fmt.Errorf("export the jobs to %s: %w", r.dir, err)
 	}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/jobexport"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -74,7 +74,7 @@ func (r *router) isBackup(ctx context.Context) bool {
 		return false
 	}
 	backup := r.identity.ID()
-	backup.AppID = jobexport.BackupAppID
+	backup.AppID = schedulerapi.BackupAppID
 	peer, _ := security.PeerID(ctx)
 	return peer == backup
 }
