@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -46,7 +46,7 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 	case loss != "" && !kubernetes.SchedulerInMemory(set):
 		return []Finding{warn("%s", loss).WithEffect("sidecars restore the timers of workflows, but not jobs and the reminders of actors").
 			WithFix(`dapr scheduler import -k --keep-existing -f BACKUP, or let the apps create them again; then: kubectl patch configmap %s -n %s -p '{"data":{"%s":null}}'`,
-				recovery.ConfigMap, s.namespace, recovery.LostKey)}, nil
+				schedulerapi.RecoveryConfigMap, s.namespace, schedulerapi.LostKey)}, nil
 	case store == storekind.PostgreSQL:
 		return []Finding{okay("the scheduler keeps its jobs in your PostgreSQL")}, nil
 	case len(set.Spec.VolumeClaimTemplates) > 0:

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientset "k8s.io/client-go/kubernetes"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
@@ -53,13 +53,13 @@ type JobStoreRecord struct {
 
 // ReadJobStore returns the JobStoreRecord of the scheduler in a namespace.
 func ReadJobStore(ctx context.Context, cluster clientset.Interface, namespace string) (JobStoreRecord, error) {
-	known, err := cluster.CoreV1().ConfigMaps(namespace).Get(ctx, recovery.ConfigMap, metav1.GetOptions{})
+	known, err := cluster.CoreV1().ConfigMaps(namespace).Get(ctx, schedulerapi.RecoveryConfigMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return JobStoreRecord{}, nil
 	}
 	if err != nil {
-		return JobStoreRecord{}, fmt.Errorf("read the ConfigMap %s: %w", recovery.ConfigMap, err)
+		return JobStoreRecord{}, fmt.Errorf("read the ConfigMap %s: %w", schedulerapi.RecoveryConfigMap, err)
 	}
-	created := known.Data[recovery.CreatedKey]
+	created := known.Data[schedulerapi.CreatedKey]
 	return JobStoreRecord{Store: storekind.Recorded(known.Data[storekind.Key], created), Created: created}, nil
 }

@@ -8,18 +8,17 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // Register adds the services of a single replica to a gRPC server of the caller. They include those for
 // administrators, so only trusted callers may reach that server.
-func (s *Scheduler) Register(server grpc.ServiceRegistrar, notes recovery.Notes) {
+func (s *Scheduler) Register(server grpc.ServiceRegistrar, notes schedulerapi.Notes) {
 	schedulerv1.RegisterSchedulerServer(server, s)
 	schedulerapi.RegisterAdmin(server, s.Admin())
 	schedulerapi.RegisterPermits(server, s.Hold)
 	s.RegisterEntries(server)
-	recovery.Register(server, notes, nil, s)
+	schedulerapi.RegisterNotes(server, notes, nil, s)
 	schedulerext.RegisterReports(server, s.Demand())
 	schedulerext.RegisterDemand(server, s.Demand())
 }

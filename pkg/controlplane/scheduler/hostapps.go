@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -135,7 +134,7 @@ func (e *engine) forgetNotes(ctx context.Context, namespace string) error {
 	if e.notes == nil {
 		return nil
 	}
-	for _, notes := range []string{recovery.ImportedNotes, wokenNotes, sinceNotes, exportNotes} {
+	for _, notes := range []string{schedulerapi.ImportedNotes, wokenNotes, sinceNotes, exportNotes} {
 		if err := e.notes.DeleteNotes(ctx, notes+schedulerapi.Prefix(schedulerapi.Job, namespace)); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -17,7 +17,7 @@ const (
 	// sinceNotes, followed by the prefix of an app's jobs, is the key of the note with stateapi.Origin.Since. Each app
 	// has its own, because the deletion of its namespace loses its entries too.
 	sinceNotes = "since-v1/"
-	// importNote has the time of the last Admin.Import. recovery.RestoredNote would not do, because an outage changes it too.
+	// importNote has the time of the last Admin.Import. schedulerapi.RestoredNote would not do, because an outage changes it too.
 	importNote = "last-import-v1"
 	// exportNotes begins the keys of notes that only older releases write. They are deleted with their namespace.
 	exportNotes = "exports-v1/"
@@ -29,8 +29,8 @@ func (e *engine) dataID(ctx context.Context) string {
 	if e.notes == nil {
 		return ""
 	}
-	created, createdErr := e.readTime(ctx, recovery.CreatedNote)
-	restored, restoredErr := e.readTime(ctx, recovery.RestoredNote)
+	created, createdErr := e.readTime(ctx, schedulerapi.CreatedNote)
+	restored, restoredErr := e.readTime(ctx, schedulerapi.RestoredNote)
 	if createdErr != nil || restoredErr != nil {
 		return ""
 	}
@@ -41,7 +41,7 @@ func (e *engine) noteImport(ctx context.Context) error {
 	if e.notes == nil {
 		return nil
 	}
-	if err := e.notes.SetNote(ctx, importNote, recovery.Now()); err != nil {
+	if err := e.notes.SetNote(ctx, importNote, schedulerapi.NoteNow()); err != nil {
 		return status.Errorf(codes.Unavailable, "note that jobs were imported: %v", err)
 	}
 	return nil
@@ -72,7 +72,7 @@ func (a appEntries) hasIrreplaceable() bool {
 
 func (e *engine) originOf(ctx context.Context, app appKey, hasEntries bool) (origin stateapi.Origin, err error) {
 	var times [5]time.Time
-	for i, key := range [...]string{sinceNotes + app.prefix(), recovery.LostWritesNote, recovery.LastUsedNote, importNote, recovery.ImportedNotes + app.prefix()} {
+	for i, key := range [...]string{sinceNotes + app.prefix(), schedulerapi.LostWritesNote, schedulerapi.LastUsedNote, importNote, schedulerapi.ImportedNotes + app.prefix()} {
 		if times[i], err = e.readTime(ctx, key); err != nil {
 			return origin, err
 		}
@@ -101,7 +101,7 @@ func (e *engine) stampOnce(ctx context.Context, key string) (time.Time, error) {
 	if at, err := e.readTime(ctx, key); err != nil || !at.IsZero() {
 		return at, err
 	}
-	now := recovery.Now()
+	now := schedulerapi.NoteNow()
 	return timeOfNote(now), e.notes.SetNote(ctx, key, now)
 }
 

@@ -9,14 +9,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 	for _, key := range []schedulerapi.Key{job("report"), reminder("Cart", "1", "r"), reminder("dapr.internal.default.shop.delayed", "1", "r")} {
-		w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{recovery.RestoredNote: recovery.Now()}}})
+		w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{schedulerapi.RestoredNote: schedulerapi.NoteNow()}}})
 		origin := func(used bool) stateapi.Origin {
 			o, err := tryEntries[stateapi.Origin](w, schedulerext.EntriesOrigin, stateapi.OriginCall{Owner: shopWith(""), Used: used})
 			require.NoError(t, err)
@@ -46,7 +45,7 @@ func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 	setNote := func(key string) func(*world, *memoryNotes) {
 		return func(_ *world, notes *memoryNotes) {
-			require.NoError(t, notes.SetNote(t.Context(), key, recovery.Now()))
+			require.NoError(t, notes.SetNote(t.Context(), key, schedulerapi.NoteNow()))
 		}
 	}
 	for name, c := range map[string]struct {
@@ -58,10 +57,10 @@ func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 			w.run()
 		}, true},
 		"a deleted namespace": {func(w *world, _ *memoryNotes) { require.NoError(t, w.DeleteNamespace(t.Context(), "default")) }, true},
-		"new data":            {setNote(recovery.CreatedNote), false},
-		"a restore":           {setNote(recovery.RestoredNote), false},
+		"new data":            {setNote(schedulerapi.CreatedNote), false},
+		"a restore":           {setNote(schedulerapi.RestoredNote), false},
 	} {
-		notes := &memoryNotes{values: map[string]string{recovery.CreatedNote: "2020-01-02T03:04:05Z"}}
+		notes := &memoryNotes{values: map[string]string{schedulerapi.CreatedNote: "2020-01-02T03:04:05Z"}}
 		w := start(t, newStore(), scheduler.Options{Notes: notes})
 		export := func() string {
 			var file bytes.Buffer

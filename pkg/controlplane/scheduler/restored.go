@@ -11,15 +11,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // New or restored data may lack the timers of workflows, which only a sidecar can create again. So each app is active
-// once after recovery.RestoredNote has changed.
+// once after schedulerapi.RestoredNote has changed.
 
 const (
-	// wokenNotes, followed by the prefix of an app's jobs, is the key of the note with the last recovery.RestoredNote for
+	// wokenNotes, followed by the prefix of an app's jobs, is the key of the note with the last schedulerapi.RestoredNote for
 	// which the app has run.
 	wokenNotes = "woken-v1/"
 	// aliveNote has a time at which a leader ran, and is written every aliveEvery. Data in which it is older than
@@ -37,9 +36,9 @@ type restored struct {
 	wakeFor time.Duration
 	// marking is held from the write of the note until at has its value.
 	marking sync.Mutex
-	at      string          // recovery.RestoredNote, or empty
+	at      string          // schedulerapi.RestoredNote, or empty
 	woken   map[string]bool // by the prefix of the app's jobs
-	// imported has the notes below recovery.ImportedNotes, by their keys.
+	// imported has the notes below schedulerapi.ImportedNotes, by their keys.
 	imported map[string]string
 }
 
@@ -52,7 +51,7 @@ type wakeState struct {
 
 func (k appKey) prefix() string { return schedulerapi.Prefix(schedulerapi.Job, k.namespace, k.id) }
 
-var _ recovery.Observer = (*Scheduler)(nil)
+var _ schedulerapi.NotesObserver = (*Scheduler)(nil)
 
 // Recovering notes that a sidecar still restores the timers of an app, which therefore stays active.
 func (s *Scheduler) Recovering(namespace, appID string) {
@@ -86,7 +85,7 @@ func (s *Scheduler) MarkFresh(ctx context.Context, created string) error {
 	if e.notes == nil || e.restored.at != created {
 		return nil
 	}
-	if err := e.notes.DeleteNotes(ctx, recovery.RestoredNote); err != nil {
+	if err := e.notes.DeleteNotes(ctx, schedulerapi.RestoredNote); err != nil {
 		return err
 	}
 	e.setRestored("")
@@ -100,8 +99,8 @@ func (e *engine) markRestored(ctx context.Context) error {
 	}
 	e.restored.marking.Lock()
 	defer e.restored.marking.Unlock()
-	now := recovery.Now()
-	if err := e.notes.SetNote(ctx, recovery.RestoredNote, now); err != nil {
+	now := schedulerapi.NoteNow()
+	if err := e.notes.SetNote(ctx, schedulerapi.RestoredNote, now); err != nil {
 		return status.Errorf(codes.Unavailable, "note that the jobs were restored: %v", err)
 	}
 	e.setRestored(now)
@@ -115,8 +114,8 @@ func (e *engine) markImported(ctx context.Context, key appKey) error {
 	}
 	e.restored.marking.Lock()
 	defer e.restored.marking.Unlock()
-	note := recovery.ImportedNotes + key.prefix()
-	now := recovery.Now()
+	note := schedulerapi.ImportedNotes + key.prefix()
+	now := schedulerapi.NoteNow()
 	if err := e.notes.SetNote(ctx, note, now); err != nil {
 		return status.Errorf(codes.Unavailable, "note that the app's data was imported: %v", err)
 	}
@@ -147,13 +146,13 @@ func (e *engine) loadRestored(ctx context.Context) (alive time.Time, _ error) {
 		return alive, nil
 	}
 	var notes [4]map[string]string
-	for i, prefix := range [...]string{recovery.RestoredNote, aliveNote, wokenNotes, recovery.ImportedNotes} {
+	for i, prefix := range [...]string{schedulerapi.RestoredNote, aliveNote, wokenNotes, schedulerapi.ImportedNotes} {
 		var err error
 		if notes[i], err = e.notes.Notes(ctx, prefix); err != nil {
 			return alive, err
 		}
 	}
-	e.setRestored(notes[0][recovery.RestoredNote])
+	e.setRestored(notes[0][schedulerapi.RestoredNote])
 	alive, _ = time.Parse(time.RFC3339Nano, notes[1][aliveNote]) // zero without the note
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -178,7 +177,7 @@ func (e *engine) keepAlive(ctx context.Context, last time.Time) {
 		}
 	}
 	for ctx.Err() == nil {
-		_ = e.notes.SetNote(ctx, aliveNote, recovery.Now()) // without it, the next leader at worst wakes the apps
+		_ = e.notes.SetNote(ctx, aliveNote, schedulerapi.NoteNow()) // without it, the next leader at worst wakes the apps
 		backoff.Sleep(ctx, aliveEvery)
 	}
 }
@@ -216,7 +215,7 @@ func (e *engine) owesWake(key appKey) bool {
 
 // latest returns the note of the last restore or import that concerns the app with a prefix, or "".
 func (r *restored) latest(app string) string {
-	if imported, ok := r.imported[recovery.ImportedNotes+app]; ok && timeOfNote(imported).After(timeOfNote(r.at)) {
+	if imported, ok := r.imported[schedulerapi.ImportedNotes+app]; ok && timeOfNote(imported).After(timeOfNote(r.at)) {
 		return imported
 	}
 	return r.at

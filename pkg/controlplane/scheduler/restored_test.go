@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
@@ -20,7 +19,7 @@ const wakeFor = 5 * time.Minute
 func withNewData(t *testing.T, test func(t *testing.T, w *world, created time.Time)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		notes, created := &memoryNotes{values: map[string]string{recovery.RestoredNote: recovery.Now()}}, time.Now()
+		notes, created := &memoryNotes{values: map[string]string{schedulerapi.RestoredNote: schedulerapi.NoteNow()}}, time.Now()
 		w := start(t, newStore(), scheduler.Options{Clock: clock.RealClock{}, Notes: notes, WakeAfterRestore: wakeFor})
 		pass(schedulerext.ReportLifetime)
 		test(t, w, created)
@@ -118,7 +117,7 @@ func TestDataThatWasNeverLostWakesNoApp(t *testing.T) {
 		w.restartAfter(0)
 		require.Zero(t, w.state("shop"))
 	})
-	earlierRelease := &memoryNotes{values: map[string]string{recovery.CreatedNote: recovery.Now()}}
+	earlierRelease := &memoryNotes{values: map[string]string{schedulerapi.CreatedNote: schedulerapi.NoteNow()}}
 	settled(t, scheduler.Options{Notes: earlierRelease, WakeAfterRestore: wakeFor}, func(t *testing.T, w *world) {
 		t.Helper()
 		require.Zero(t, w.state("shop"))

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
@@ -31,13 +30,13 @@ const (
 // RegisterWakeup offers schedulerext.WakeupService. authorize says whether the caller may act as an app. watched says
 // whether an autoscaler follows an app's demand, and must not block. No other app wakes, so the calls of a deleted app
 // fail at once, although its note stays.
-func RegisterWakeup(server grpc.ServiceRegistrar, notes recovery.Notes, authorize func(ctx context.Context, namespace, appID string) error, watched func(namespace, appID string) bool) {
+func RegisterWakeup(server grpc.ServiceRegistrar, notes schedulerapi.Notes, authorize func(ctx context.Context, namespace, appID string) error, watched func(namespace, appID string) bool) {
 	h := &handlers{notes: notes, authorize: authorize, watched: watched}
 	schedulerext.Register(server, schedulerext.Unary(schedulerext.WakeupAnnounce, h.announce), schedulerext.Unary(schedulerext.WakeupFind, h.find))
 }
 
 type handlers struct {
-	notes     recovery.Notes
+	notes     schedulerapi.Notes
 	authorize func(ctx context.Context, namespace, appID string) error
 	watched   func(namespace, appID string) bool
 	// editing is held from the read of a note to its write. Only the leader serves, so that is enough.
@@ -47,16 +46,16 @@ type handlers struct {
 // note has the actor types of each app of a namespace that wakes on a call, by app id. It is stored as JSON.
 type note map[string][]string
 
-func keyOf(namespace string) string { return recovery.NotesOf(namespace) + noteName }
+func keyOf(namespace string) string { return schedulerapi.NotesOf(namespace) + noteName }
 
 // WakesOnCall reports whether an app has announced that calls wake it.
-func WakesOnCall(ctx context.Context, notes recovery.Notes, namespace, appID string) (bool, error) {
+func WakesOnCall(ctx context.Context, notes schedulerapi.Notes, namespace, appID string) (bool, error) {
 	apps, err := read(ctx, notes, namespace)
 	_, known := apps[appID]
 	return known, err
 }
 
-func read(ctx context.Context, notes recovery.Notes, namespace string) (note, error) {
+func read(ctx context.Context, notes schedulerapi.Notes, namespace string) (note, error) {
 	text, err := notes.Note(ctx, keyOf(namespace))
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())

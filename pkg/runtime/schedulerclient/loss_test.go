@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -74,7 +74,7 @@ func TestAConnectedSidecarNoticesARestoreAndSaysThatItRecovers(t *testing.T) {
 		data := &restoredData{heard: time.Now()}
 		server, listener := grpc.NewServer(), bufconn.Listen(1<<16)
 		schedulerv1.RegisterSchedulerServer(server, silentScheduler{})
-		recovery.Register(server, data, nil, data)
+		schedulerapi.RegisterNotes(server, data, nil, data)
 		go server.Serve(listener)
 		defer server.Stop()
 		c := schedulerclient.New(schedulerclient.Options{
@@ -107,7 +107,7 @@ func TestAConnectedSidecarNoticesARestoreAndSaysThatItRecovers(t *testing.T) {
 		})
 		time.Sleep(time.Hour)
 		require.Zero(t, attempts.Load())
-		require.NoError(t, data.SetNote(ctx, recovery.RestoredNote, recovery.Now()))
+		require.NoError(t, data.SetNote(ctx, schedulerapi.RestoredNote, schedulerapi.NoteNow()))
 		time.Sleep(3 * time.Hour)
 		require.EqualValues(t, 21, attempts.Load())
 		data.mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -31,11 +31,11 @@ func (g *Guard) LostWrites(ctx context.Context) []symptom.Symptom {
 	case err != nil:
 		return nil // The client logs an outage of the scheduler.
 	case !origin.LostWrites.IsZero():
-		since, note = origin.LostWrites, recovery.LostWritesNote
+		since, note = origin.LostWrites, schedulerapi.LostWritesNote
 		cause = "has lost writes from before " + since.Format(time.RFC3339) + ", as after a restore"
 		otherwise = "Without a backup, create them again, and run"
 	case !origin.LastUsed.IsZero():
-		since, note = origin.LastUsed, recovery.LastUsedNote
+		since, note = origin.LastUsed, schedulerapi.LastUsedNote
 		cause = "may be a backup of " + since.Format(time.RFC3339) + ", or the scheduler has crashed then"
 		otherwise = "After a crash, or when you have created them again, run"
 	default:

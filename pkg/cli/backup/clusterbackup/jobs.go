@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -36,7 +35,7 @@ func (r *Restore) install(ctx context.Context, options installer.InstallOptions)
 	watching.Go(func() {
 		for backoff.Sleep(ctx, time.Second) {
 			known, _ := r.schedulerRecord(ctx) // The next attempt may succeed.
-			if known[recovery.RivalKey] != "" {
+			if known[schedulerapi.RivalKey] != "" {
 				giveUp(errRival)
 			}
 		}
@@ -59,7 +58,7 @@ func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	data := known[recovery.CreatedKey]
+	data := known[schedulerapi.CreatedKey]
 	if data == "" {
 		return nil, errors.New(`the scheduler has no leader; see "dapr doctor -k"`)
 	}
@@ -68,8 +67,8 @@ func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
 		return nil, err
 	}
 	defer stop()
-	lastUsed, _ := time.Parse(time.RFC3339, known[recovery.LastUsedKey]) // It is zero unless the database may be from a backup.
-	if resumed, err := time.Parse(time.RFC3339, known[recovery.ResumedKey]); err == nil && resumed.Before(r.File.Created) {
+	lastUsed, _ := time.Parse(time.RFC3339, known[schedulerapi.LastUsedKey]) // It is zero unless the database may be from a backup.
+	if resumed, err := time.Parse(time.RFC3339, known[schedulerapi.ResumedKey]); err == nil && resumed.Before(r.File.Created) {
 		lastUsed = time.Time{} // The file was made from the database afterwards.
 	}
 	hasSurvived := data == r.File.SchedulerData || data == r.restoredInto

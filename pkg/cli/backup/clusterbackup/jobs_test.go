@@ -10,7 +10,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 )
 
 // unready installs a control plane that never becomes ready.
@@ -49,7 +48,7 @@ func TestJobsInPostgreSQL(t *testing.T) {
 		"a file without jobs and without a database": {withoutJobs, "new", "", 0, "all jobs and reminders from before new may be missing"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := siteWithRecord(t, recovery.LastUsedKey, c.lastUsed)
+			s := siteWithRecord(t, schedulerapi.LastUsedKey, c.lastUsed)
 			s.data = c.data
 			require.NoError(t, s.restore(c.file).Run(t.Context()))
 			require.Len(t, s.imported(), c.imports)
@@ -60,15 +59,15 @@ func TestJobsInPostgreSQL(t *testing.T) {
 	}
 	for resumed, imports := range map[string]int{"2026-01-01T12:00:00.5Z": 0, "2026-01-03T00:00:00.5Z": 1} {
 		t.Run("an older database that has been in use since "+resumed, func(t *testing.T) {
-			known := map[string]string{recovery.LastUsedKey: "2026-01-01T00:00:00Z", recovery.ResumedKey: resumed}
-			s := newSite(t, &corev1.ConfigMap{ObjectMeta: named(recovery.ConfigMap), Data: known})
+			known := map[string]string{schedulerapi.LastUsedKey: "2026-01-01T00:00:00Z", schedulerapi.ResumedKey: resumed}
+			s := newSite(t, &corev1.ConfigMap{ObjectMeta: named(schedulerapi.RecoveryConfigMap), Data: known})
 			s.data = "old"
 			require.NoError(t, s.restore(file).Run(t.Context()))
 			require.Len(t, s.imported(), imports)
 		})
 	}
 	t.Run("a living old scheduler", func(t *testing.T) {
-		s := siteWithRecord(t, recovery.RivalKey, "old")
+		s := siteWithRecord(t, schedulerapi.RivalKey, "old")
 		restore := s.restore(file)
 		restore.Installer = unready{s}
 		require.ErrorContains(t, restore.Run(t.Context()), "another installation still runs")
@@ -77,5 +76,5 @@ func TestJobsInPostgreSQL(t *testing.T) {
 
 func siteWithRecord(t *testing.T, key, value string) *site {
 	t.Helper()
-	return newSite(t, &corev1.ConfigMap{ObjectMeta: named(recovery.ConfigMap), Data: map[string]string{key: value}})
+	return newSite(t, &corev1.ConfigMap{ObjectMeta: named(schedulerapi.RecoveryConfigMap), Data: map[string]string{key: value}})
 }

@@ -27,7 +27,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 )
@@ -90,8 +89,8 @@ func (s *site) imported() []string {
 }
 
 func (s *site) closed(ctx context.Context) bool {
-	gate, err := s.api.CoreV1().ConfigMaps(namespace).Get(ctx, recovery.ConfigMap, metav1.GetOptions{})
-	return err == nil && gate.Data[recovery.ImportingKey] != ""
+	gate, err := s.api.CoreV1().ConfigMaps(namespace).Get(ctx, schedulerapi.RecoveryConfigMap, metav1.GetOptions{})
+	return err == nil && gate.Data[schedulerapi.ImportingKey] != ""
 }
 
 func (s *site) Release(context.Context, string) (*helm.Release, error) { return s.release, nil }
@@ -112,8 +111,8 @@ func (s *site) InstallAnywhere(ctx context.Context, o installer.InstallOptions, 
 	if !s.closed(ctx) {
 		return namespace, nil
 	}
-	patch := fmt.Appendf(nil, `{"data":{%q:%q}}`, recovery.CreatedKey, s.data)
-	_, err := s.api.CoreV1().ConfigMaps(namespace).Patch(ctx, recovery.ConfigMap, types.MergePatchType, patch, metav1.PatchOptions{})
+	patch := fmt.Appendf(nil, `{"data":{%q:%q}}`, schedulerapi.CreatedKey, s.data)
+	_, err := s.api.CoreV1().ConfigMaps(namespace).Patch(ctx, schedulerapi.RecoveryConfigMap, types.MergePatchType, patch, metav1.PatchOptions{})
 	return namespace, err
 }
 
@@ -169,7 +168,7 @@ func saveSite(t *testing.T, set string) (*bytes.Buffer, *helm.Release) {
 		&corev1.Secret{ObjectMeta: named("pull"), Type: corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{"k": {2}}},
 		&corev1.Secret{ObjectMeta: named("database")},
 		&corev1.ConfigMap{ObjectMeta: named("ca"), Data: map[string]string{"k": "v"}},
-		&corev1.ConfigMap{ObjectMeta: named(recovery.ConfigMap), Data: map[string]string{recovery.CreatedKey: "old"}})
+		&corev1.ConfigMap{ObjectMeta: named(schedulerapi.RecoveryConfigMap), Data: map[string]string{schedulerapi.CreatedKey: "old"}})
 	header, missing, err := s.Collect(t.Context(), release, now)
 	require.NoError(t, err)
 	require.Equal(t, []string{"Secret absent"}, missing)

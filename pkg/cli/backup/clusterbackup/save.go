@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Cluster is the namespace of a control plane.
@@ -70,7 +70,7 @@ func (c Cluster) Collect(ctx context.Context, r *helm.Release, now time.Time) (h
 	if err != nil {
 		return nil, nil, err
 	}
-	h.SchedulerData = known[recovery.CreatedKey]
+	h.SchedulerData = known[schedulerapi.CreatedKey]
 	missing, err = c.addReferenced(ctx, h, objects)
 	return h, missing, err
 }
@@ -85,14 +85,14 @@ func portable(v helm.Values) helm.Values {
 	return v
 }
 
-// schedulerRecord returns what the scheduler has published about its data, by the keys of recovery.ConfigMap.
+// schedulerRecord returns what the scheduler has published about its data, by the keys of schedulerapi.RecoveryConfigMap.
 func (c Cluster) schedulerRecord(ctx context.Context) (map[string]string, error) {
-	known, err := c.API.CoreV1().ConfigMaps(c.Namespace).Get(ctx, recovery.ConfigMap, metav1.GetOptions{})
+	known, err := c.API.CoreV1().ConfigMaps(c.Namespace).Get(ctx, schedulerapi.RecoveryConfigMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the ConfigMap %s: %w", recovery.ConfigMap, err)
+		return nil, fmt.Errorf("read the ConfigMap %s: %w", schedulerapi.RecoveryConfigMap, err)
 	}
 	return known.Data, nil
 }

@@ -11,7 +11,7 @@ import (
 	clientset "k8s.io/client-go/kubernetes"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // CloseScheduler makes a scheduler that is yet to be installed turn sidecars away until OpenScheduler. The Helm release
@@ -19,10 +19,10 @@ import (
 func CloseScheduler(ctx context.Context, cluster clientset.Interface, namespace, release string) error {
 	_, err := cluster.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: recovery.ConfigMap, Labels: map[string]string{podapi.ManagedByLabel: "Helm"},
+			Name: schedulerapi.RecoveryConfigMap, Labels: map[string]string{podapi.ManagedByLabel: "Helm"},
 			Annotations: map[string]string{"meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": namespace},
 		},
-		Data: map[string]string{recovery.ImportingKey: "true"},
+		Data: map[string]string{schedulerapi.ImportingKey: "true"},
 	}, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return setImporting(ctx, cluster, namespace, `"true"`)
@@ -37,10 +37,10 @@ func OpenScheduler(ctx context.Context, cluster clientset.Interface, namespace s
 
 // setImporting sets the key to a JSON value.
 func setImporting(ctx context.Context, cluster clientset.Interface, namespace, value string) error {
-	patch := fmt.Appendf(nil, `{"data":{%q:%s}}`, recovery.ImportingKey, value)
-	_, err := cluster.CoreV1().ConfigMaps(namespace).Patch(ctx, recovery.ConfigMap, types.MergePatchType, patch, metav1.PatchOptions{})
+	patch := fmt.Appendf(nil, `{"data":{%q:%s}}`, schedulerapi.ImportingKey, value)
+	_, err := cluster.CoreV1().ConfigMaps(namespace).Patch(ctx, schedulerapi.RecoveryConfigMap, types.MergePatchType, patch, metav1.PatchOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("change the ConfigMap %s: %w", recovery.ConfigMap, err)
+		return fmt.Errorf("change the ConfigMap %s: %w", schedulerapi.RecoveryConfigMap, err)
 	}
 	return nil
 }

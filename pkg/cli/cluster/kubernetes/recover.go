@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -61,15 +61,15 @@ func (c *Client) promote(ctx context.Context, pod *corev1.Pod) error {
 func (c *Client) SchedulerLoss(ctx context.Context, namespace string) string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	known, err := c.Clientset.CoreV1().ConfigMaps(namespace).Get(ctx, recovery.ConfigMap, metav1.GetOptions{})
+	known, err := c.Clientset.CoreV1().ConfigMaps(namespace).Get(ctx, schedulerapi.RecoveryConfigMap, metav1.GetOptions{})
 	if err != nil {
 		return ""
 	}
-	at, err := time.Parse(time.RFC3339, known.Data[recovery.LostKey])
+	at, err := time.Parse(time.RFC3339, known.Data[schedulerapi.LostKey])
 	if err != nil {
 		return ""
 	}
-	if known.Data[recovery.LostWritesKey] == known.Data[recovery.LostKey] {
+	if known.Data[schedulerapi.LostWritesKey] == known.Data[schedulerapi.LostKey] {
 		return "the scheduler's PostgreSQL has lost writes in a restore or a failover: the last jobs and reminders from before " + at.Local().Format(time.DateTime) + " may be missing"
 	}
 	return "the scheduler's data is new although the installation is not: jobs and reminders from before " + at.Local().Format(time.DateTime) + " may be missing"

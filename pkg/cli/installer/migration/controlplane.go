@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -111,7 +111,7 @@ func (m *Migration) install(ctx context.Context) error {
 	if err := m.writeValues(valuesFile, values); err != nil {
 		return err
 	}
-	if find(r, "ConfigMap", recovery.ConfigMap) != nil {
+	if find(r, "ConfigMap", schedulerapi.RecoveryConfigMap) != nil {
 		if err := installation.CloseScheduler(ctx, m.cluster.Clientset, m.Namespace, release); err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (m *Migration) removeOurs(ctx context.Context) error {
 	for _, claim := range claims {
 		err = errors.Join(err, m.cluster.DeleteClaim(ctx, m.Namespace, claim.Name))
 	}
-	return errors.Join(err, gone(m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Delete(ctx, recovery.ConfigMap, metav1.DeleteOptions{})))
+	return errors.Join(err, gone(m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Delete(ctx, schedulerapi.RecoveryConfigMap, metav1.DeleteOptions{})))
 }
 
 // rollBack also creates Dapr's StatefulSets again, and removes the fence.

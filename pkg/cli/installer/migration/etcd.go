@@ -10,7 +10,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -42,13 +42,13 @@ func (e *etcd) export(ctx context.Context) ([]byte, error) {
 		e.token = login.Token
 	}
 	// In the user's own etcd, the jobs of a migration that was undone are still there.
-	earlier, err := e.dir(ctx, recovery.ExternalPrefix+"jobs")
+	earlier, err := e.dir(ctx, schedulerapi.ExternalPrefix+"jobs")
 	if err != nil {
 		return nil, err
 	}
 	if len(earlier) > 0 {
 		return nil, fmt.Errorf("etcd also has %s of an earlier installation of this program, which would fire again; delete them with: etcdctl del --prefix %s",
-			quantity.Count(len(earlier), "job"), recovery.ExternalPrefix)
+			quantity.Count(len(earlier), "job"), schedulerapi.ExternalPrefix)
 	}
 	var file struct{ Jobs, Counters map[string][]byte }
 	if file.Jobs, err = e.dir(ctx, "dapr/jobs"); err != nil {

@@ -16,7 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/boltfile"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
@@ -79,7 +79,7 @@ func create(path string) error {
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
 		_, err := tx.CreateBucket([]byte(bucket))
-		return errors.Join(err, putNote(tx, recovery.CreatedNote, recovery.Now()))
+		return errors.Join(err, putNote(tx, schedulerapi.CreatedNote, schedulerapi.NoteNow()))
 	})
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/boltfile"
 )
 
@@ -15,8 +15,8 @@ import (
 const notesBucket = "notes-v1"
 
 var (
-	_ recovery.Notes  = (*Store)(nil)
-	_ scheduler.Notes = (*Store)(nil)
+	_ schedulerapi.Notes = (*Store)(nil)
+	_ scheduler.Notes    = (*Store)(nil)
 )
 
 // Note returns a text that SetNote has stored, or "".

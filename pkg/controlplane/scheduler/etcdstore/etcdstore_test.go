@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -302,12 +302,12 @@ func TestOnlyTheFirstForcedStartInARowMarksTheDataAsNew(t *testing.T) {
 	c := stand(t, "a", m.Client, m)
 	next(t, c.leads)
 	marks := func(forced bool) bool {
-		before, err := c.Note(t.Context(), recovery.CreatedNote)
+		before, err := c.Note(t.Context(), schedulerapi.CreatedNote)
 		require.NoError(t, err)
 		require.NoError(t, c.MarkForced(t.Context(), m.Client, forced))
-		after, err := c.Note(t.Context(), recovery.CreatedNote)
+		after, err := c.Note(t.Context(), schedulerapi.CreatedNote)
 		require.NoError(t, err)
-		restored, err := c.Note(t.Context(), recovery.RestoredNote)
+		restored, err := c.Note(t.Context(), schedulerapi.RestoredNote)
 		require.NoError(t, err)
 		require.Equal(t, after, restored)
 		return before != after
@@ -320,11 +320,11 @@ func TestTheNotesOfANamespaceCanBeDeleted(t *testing.T) {
 	m, _ := startEtcd(t, etcdmember.Config{})
 	c := stand(t, "a", m.Client, m)
 	next(t, c.leads)
-	stays := map[string]bool{recovery.NotesOf("shop") + "a": false, recovery.NotesOf("shop-2") + "a": true, recovery.CreatedNote: true}
+	stays := map[string]bool{schedulerapi.NotesOf("shop") + "a": false, schedulerapi.NotesOf("shop-2") + "a": true, schedulerapi.CreatedNote: true}
 	for key := range stays {
 		require.NoError(t, c.SetNote(t.Context(), key, "text"))
 	}
-	require.NoError(t, c.DeleteNotes(t.Context(), recovery.NotesOf("shop")))
+	require.NoError(t, c.DeleteNotes(t.Context(), schedulerapi.NotesOf("shop")))
 	for key, want := range stays {
 		text, err := c.Note(t.Context(), key)
 		require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const (
@@ -18,8 +18,8 @@ const (
 )
 
 var (
-	_ recovery.Notes  = (*Store)(nil)
-	_ scheduler.Notes = (*Store)(nil)
+	_ schedulerapi.Notes = (*Store)(nil)
+	_ scheduler.Notes    = (*Store)(nil)
 )
 
 // Note returns a text that SetNote has stored, or "". It works while this scheduler leads.
@@ -112,8 +112,8 @@ func (s *Store) MarkNew(ctx context.Context, client *clientv3.Client) error {
 }
 
 func (s *Store) createdNow() clientv3.Op {
-	now := recovery.Now()
+	now := schedulerapi.NoteNow()
 	return clientv3.OpTxn(nil, []clientv3.Op{
-		clientv3.OpPut(s.prefix+noteKeys+recovery.CreatedNote, now), clientv3.OpPut(s.prefix+noteKeys+recovery.RestoredNote, now),
+		clientv3.OpPut(s.prefix+noteKeys+schedulerapi.CreatedNote, now), clientv3.OpPut(s.prefix+noteKeys+schedulerapi.RestoredNote, now),
 	}, nil)
 }

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -224,8 +224,8 @@ func (s *Store) admit(session *session, l *lease, other *rival) error {
 
 // reportRestore begins a term without a leader. That outlasts any lease which the database has forgotten.
 func (s *Store) reportRestore(ctx context.Context, session *session, l *lease) error {
-	now := recovery.Now()
-	began, err := s.beginTerm(ctx, session, l, rand.Text(), map[string]string{recovery.RestoredNote: now, LostWritesNote: now})
+	now := schedulerapi.NoteNow()
+	began, err := s.beginTerm(ctx, session, l, rand.Text(), map[string]string{schedulerapi.RestoredNote: now, LostWritesNote: now})
 	if began {
 		s.options.Log.Error("PostgreSQL has lost acknowledged writes, as after a restore or a failover to a standby that was behind. " +
 			"The latest jobs and reminders may be missing, and others may fire again. Sidecars recover their workflows")
@@ -239,8 +239,8 @@ func (s *Store) acquire(ctx context.Context, session *session, l *lease) (bool, 
 	lastUsed := time.Unix(int64(l.expires), 0).UTC().Format(time.RFC3339)
 	mayBeRestored := s.seen.Load() == nil && l.mayBeBackup()
 	if mayBeRestored {
-		now := recovery.Now()
-		notes = map[string]string{recovery.RestoredNote: now, recovery.LastUsedNote: lastUsed, recovery.ResumedNote: now}
+		now := schedulerapi.NoteNow()
+		notes = map[string]string{schedulerapi.RestoredNote: now, schedulerapi.LastUsedNote: lastUsed, schedulerapi.ResumedNote: now}
 	}
 	session.expires.Store(new(time.Now().Add(s.timing.lease)))
 	elected, err := s.beginTerm(ctx, session, l, session.id, notes)

@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // LostWritesNote has the time at which a scheduler last found that the database lacks acknowledged writes.
-const LostWritesNote = recovery.LostWritesNote
+const LostWritesNote = schedulerapi.LostWritesNote
 
 // Note returns a text that SetNote has stored, or "". It works while this scheduler leads.
 func (s *Store) Note(ctx context.Context, key string) (string, error) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const (
@@ -78,7 +78,7 @@ func queueCreation(tx *pgx.Batch) {
 	}
 	tx.Queue(`INSERT INTO dapr_scheduler_lease (format) VALUES ($1)`, format)
 	tx.Queue(`INSERT INTO dapr_scheduler_notes SELECT sha256(key), key, $3::bytea FROM (VALUES ($1::bytea), ($2::bytea)) note (key)`,
-		[]byte(recovery.CreatedNote), []byte(recovery.RestoredNote), []byte(recovery.Now()))
+		[]byte(schedulerapi.CreatedNote), []byte(schedulerapi.RestoredNote), []byte(schedulerapi.NoteNow()))
 }
 
 // create succeeds also if another replica has created the tables first.

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -23,7 +23,7 @@ func checkPostgreSQL(ctx context.Context, args []string, env service.LookupEnv, 
 	fs.Usage = func() {}
 	var o postgresqlOptions
 	fs.StringVar(&o.file, connectionFileFlag, "", "file with the connection string (default: the string in "+connectionVariable+")")
-	created := fs.String("created", "", "creation time of the data that the database must have, as in the ConfigMap "+recovery.ConfigMap)
+	created := fs.String("created", "", "creation time of the data that the database must have, as in the ConfigMap "+schedulerapi.RecoveryConfigMap)
 	receives := fs.Bool("receives-jobs", false, "accept a database without that data, unless a move would overwrite other jobs")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, pflag.ErrHelp):
@@ -42,7 +42,7 @@ func checkPostgreSQL(ctx context.Context, args []string, env service.LookupEnv, 
 	if err != nil {
 		return err
 	}
-	otherData := notes[recovery.CreatedNote] != *created
+	otherData := notes[schedulerapi.CreatedNote] != *created
 	switch {
 	case otherData && *receives && Occupied(notes, jobs):
 		return fmt.Errorf("the database has %s of another scheduler; use another database or schema, or drop the tables dapr_scheduler_*", quantity.Count(jobs, "job"))

@@ -13,11 +13,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
-// importingVariable has the value that recovery.ImportingKey had when the container started. So only a scheduler that
+// importingVariable has the value that schedulerapi.ImportingKey had when the container started. So only a scheduler that
 // starts during an import depends on the API server.
 const importingVariable = "DAPR_SCHEDULER_IMPORTING"
 
@@ -52,8 +52,8 @@ func (r *replica) awaitImport(ctx context.Context) {
 	configMaps := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps")
 	pauses := backoff.Doubling{First: time.Second, Longest: time.Second}
 	for {
-		known, err := configMaps.Get(ctx, r.options.namespace, recovery.ConfigMap)
-		if apierrors.IsNotFound(err) || err == nil && known.Data[recovery.ImportingKey] == "" {
+		known, err := configMaps.Get(ctx, r.options.namespace, schedulerapi.RecoveryConfigMap)
+		if apierrors.IsNotFound(err) || err == nil && known.Data[schedulerapi.ImportingKey] == "" {
 			r.gate.closed.Store(false)
 			r.Log.Info("The jobs are imported")
 			return

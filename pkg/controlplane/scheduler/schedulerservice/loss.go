@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -42,7 +42,7 @@ func (r *replica) promote(ctx context.Context) error {
 	return nil
 }
 
-// reportLoss tells the log and recovery.ConfigMap if the data is not what this installation had before. It repeats
+// reportLoss tells the log and schedulerapi.RecoveryConfigMap if the data is not what this installation had before. It repeats
 // that until it succeeds, or can never succeed.
 func (r *replica) reportLoss(ctx context.Context) {
 	pauses := backoff.Doubling{First: time.Second, Longest: time.Minute}
@@ -58,7 +58,7 @@ func (r *replica) reportLoss(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		r.Log.Warn("A loss of the jobs would go unnoticed, because the ConfigMap "+recovery.ConfigMap+" cannot be used", "error", err)
+		r.Log.Warn("A loss of the jobs would go unnoticed, because the ConfigMap "+schedulerapi.RecoveryConfigMap+" cannot be used", "error", err)
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || pauses.Wait(ctx) != nil {
 			return
 		}
@@ -66,43 +66,43 @@ func (r *replica) reportLoss(ctx context.Context) {
 }
 
 func (r *replica) compareData(ctx context.Context) error {
-	created, err := r.store.Note(ctx, recovery.CreatedNote)
+	created, err := r.store.Note(ctx, schedulerapi.CreatedNote)
 	if err != nil {
 		return err
 	}
 	created = cmp.Or(created, "unknown")
 	configMaps := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps")
-	known, err := configMaps.Get(ctx, r.options.namespace, recovery.ConfigMap)
+	known, err := configMaps.Get(ctx, r.options.namespace, schedulerapi.RecoveryConfigMap)
 	kind := string(r.options.kind())
-	if err != nil || known.Data[recovery.CreatedKey] == created && known.Data[storekind.Key] == kind {
+	if err != nil || known.Data[schedulerapi.CreatedKey] == created && known.Data[storekind.Key] == kind {
 		return err
 	}
-	change := map[string]string{recovery.CreatedKey: created, storekind.Key: kind}
+	change := map[string]string{schedulerapi.CreatedKey: created, storekind.Key: kind}
 	if r.gate.closed.Load() {
-		for key, note := range map[string]string{recovery.LastUsedKey: recovery.LastUsedNote, recovery.ResumedKey: recovery.ResumedNote} {
+		for key, note := range map[string]string{schedulerapi.LastUsedKey: schedulerapi.LastUsedNote, schedulerapi.ResumedKey: schedulerapi.ResumedNote} {
 			if change[key], err = r.store.Note(ctx, note); err != nil {
 				return err
 			}
 		}
 	}
-	if known.Data[recovery.CreatedKey] == "" {
+	if known.Data[schedulerapi.CreatedKey] == "" {
 		if err := r.engine.MarkFresh(ctx, created); err != nil {
 			return err
 		}
-	} else if known.Data[recovery.CreatedKey] != created {
-		change[recovery.LostKey] = time.Now().UTC().Format(time.RFC3339)
+	} else if known.Data[schedulerapi.CreatedKey] != created {
+		change[schedulerapi.LostKey] = time.Now().UTC().Format(time.RFC3339)
 		r.Log.Error(fmt.Sprintf("The scheduler's data is new although the installation is not, so jobs and reminders from before %s may be missing. "+
-			"Sidecars recover their workflows. Restore the rest with \"dapr scheduler import -k --keep-existing\"", change[recovery.LostKey]))
+			"Sidecars recover their workflows. Restore the rest with \"dapr scheduler import -k --keep-existing\"", change[schedulerapi.LostKey]))
 	}
 	return r.record(ctx, change)
 }
 
-// record sets keys of recovery.ConfigMap.
+// record sets keys of schedulerapi.RecoveryConfigMap.
 func (r *replica) record(ctx context.Context, change map[string]string) error {
 	patch, err := json.Marshal(configMap{Data: change})
 	if err != nil {
 		return err
 	}
-	_, err = kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps").Patch(ctx, r.options.namespace, recovery.ConfigMap, types.MergePatchType, patch)
+	_, err = kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps").Patch(ctx, r.options.namespace, schedulerapi.RecoveryConfigMap, types.MergePatchType, patch)
 	return err
 }

@@ -7,12 +7,12 @@ import (
 	"fmt"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
-// These variables have the values of recovery.ConfigMap at the start of the container.
+// These variables have the values of schedulerapi.RecoveryConfigMap at the start of the container.
 const (
 	recordedStoreVariable   = "DAPR_SCHEDULER_RECORDED_STORE"
 	recordedCreatedVariable = "DAPR_SCHEDULER_RECORDED_CREATED"
@@ -44,7 +44,7 @@ func (o *options) checkRecordedStore(env service.LookupEnv) error {
 	if o.moveTo != "" || recorded == "" || recorded == o.kind() {
 		return nil
 	}
-	return fmt.Errorf("this scheduler is set up for %s, but the ConfigMap %s says that its jobs are in %s; %s", o.kind(), recovery.ConfigMap, recorded, o.moveAdvice())
+	return fmt.Errorf("this scheduler is set up for %s, but the ConfigMap %s says that its jobs are in %s; %s", o.kind(), schedulerapi.RecoveryConfigMap, recorded, o.moveAdvice())
 }
 
 func (o *options) moveAdvice() string {
@@ -140,6 +140,6 @@ func (r *replica) recordOtherStore(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if err := r.record(ctx, map[string]string{storekind.Key: string(r.options.kind().Other())}); err != nil {
-		r.Log.Warn("The ConfigMap "+recovery.ConfigMap+" may name the wrong store", "error", err)
+		r.Log.Warn("The ConfigMap "+schedulerapi.RecoveryConfigMap+" may name the wrong store", "error", err)
 	}
 }

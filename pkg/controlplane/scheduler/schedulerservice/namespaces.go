@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // rememberDeleted is how long a replica keeps a deleted namespace in mind, in case it takes over from a leader that
@@ -67,7 +67,7 @@ func (r *replica) watchNamespaces(ctx context.Context) error {
 			return nil
 		}
 		for name := range deleted {
-			if r.router.current.Load().isLocal() && r.store.DeleteNotes(ctx, recovery.NotesOf(name)) == nil && r.engine.DeleteNamespace(ctx, name) == nil {
+			if r.router.current.Load().isLocal() && r.store.DeleteNotes(ctx, schedulerapi.NotesOf(name)) == nil && r.engine.DeleteNamespace(ctx, name) == nil {
 				r.Log.Info(fmt.Sprintf("Deleted the jobs and reminders of namespace %q, which was deleted", name))
 				delete(deleted, name)
 			}

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
@@ -28,7 +28,7 @@ const (
 	// An embedded etcd has the names of Dapr's keys, for the tools that count them. An etcd of the user may hold
 	// Dapr's own jobs under these names.
 	embeddedPrefix = "dapr/"
-	externalPrefix = recovery.ExternalPrefix
+	externalPrefix = schedulerapi.ExternalPrefix
 
 	minQuota = 1 << 20
 	// minWake leaves a margin above the minute after which a sidecar says again that it recovers.

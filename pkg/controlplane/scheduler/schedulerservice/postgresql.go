@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -108,9 +108,9 @@ func (r *replica) installation(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	known, err := kubeapi.Of[identified](r.cluster, "", "v1", "configmaps").Get(ctx, r.options.namespace, recovery.ConfigMap)
+	known, err := kubeapi.Of[identified](r.cluster, "", "v1", "configmaps").Get(ctx, r.options.namespace, schedulerapi.RecoveryConfigMap)
 	if err != nil {
-		return "", fmt.Errorf("the ConfigMap %s identifies this installation to PostgreSQL; let the scheduler read it, or set --postgresql-installation: %w", recovery.ConfigMap, err)
+		return "", fmt.Errorf("the ConfigMap %s identifies this installation to PostgreSQL; let the scheduler read it, or set --postgresql-installation: %w", schedulerapi.RecoveryConfigMap, err)
 	}
 	return cmp.Or(string(known.Metadata.UID), defaultInstallation), nil
 }
@@ -121,7 +121,7 @@ func (r *replica) reportLostWrites(ctx context.Context) error {
 	if err != nil || at == "" {
 		return err
 	}
-	if err := r.record(ctx, map[string]string{recovery.LostKey: at, recovery.LostWritesKey: at}); err != nil {
+	if err := r.record(ctx, map[string]string{schedulerapi.LostKey: at, schedulerapi.LostWritesKey: at}); err != nil {
 		return err
 	}
 	return r.store.DeleteNotes(ctx, pgstore.LostWritesNote)

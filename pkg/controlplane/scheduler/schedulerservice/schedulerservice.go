@@ -31,7 +31,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -191,7 +190,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	schedulerapi.RegisterAdmin(public, r.engine.Admin())
 	schedulerapi.RegisterPermits(public, r.engine.Hold)
 	r.engine.RegisterEntries(public)
-	recovery.Register(public, r.store, r.router.authorize, r.engine)
+	schedulerapi.RegisterNotes(public, r.store, r.router.authorize, r.engine)
 	scaling.RegisterWakeup(public, r.store, r.router.authorize, r.engine.Watched)
 	schedulerext.RegisterReports(public, r.engine.Demand())
 	schedulerext.RegisterDemand(public, r.engine.Demand())

@@ -6,7 +6,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
@@ -14,7 +14,7 @@ import (
 type store interface {
 	scheduler.Store
 	scheduler.Notes
-	recovery.Notes
+	schedulerapi.Notes
 	// Leads reports whether no other scheduler can lead at this moment.
 	Leads() bool
 }

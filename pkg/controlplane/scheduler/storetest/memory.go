@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Memory is a store with notes that keeps everything in memory. It is safe for concurrent use.
@@ -17,20 +17,20 @@ type Memory struct {
 }
 
 var (
-	_ scheduler.Store = (*Memory)(nil)
-	_ scheduler.Notes = (*Memory)(nil)
-	_ recovery.Notes  = (*Memory)(nil)
+	_ scheduler.Store    = (*Memory)(nil)
+	_ scheduler.Notes    = (*Memory)(nil)
+	_ schedulerapi.Notes = (*Memory)(nil)
 )
 
 // NewMemory returns the first data of an installation, created now.
 func NewMemory() *Memory {
-	return &Memory{jobs: map[string]string{}, notes: map[string]string{recovery.CreatedNote: recovery.Now()}}
+	return &Memory{jobs: map[string]string{}, notes: map[string]string{schedulerapi.CreatedNote: schedulerapi.NoteNow()}}
 }
 
 // NewMemoryAfterLoss returns empty data, as a scheduler creates it when it has lost its own.
 func NewMemoryAfterLoss() *Memory {
 	m := NewMemory()
-	m.notes[recovery.RestoredNote] = m.notes[recovery.CreatedNote]
+	m.notes[schedulerapi.RestoredNote] = m.notes[schedulerapi.CreatedNote]
 	return m
 }
 
@@ -59,7 +59,7 @@ func (m *Memory) Apply(_ context.Context, changes []scheduler.Change) error {
 	return nil
 }
 
-// Note implements recovery.Notes.
+// Note implements schedulerapi.Notes.
 func (m *Memory) Note(_ context.Context, key string) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/recovery"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
@@ -22,7 +21,7 @@ func TestMethodsNeverChange(t *testing.T) {
 	schedulerext.RegisterReports(server, demand)
 	schedulerext.RegisterReplica(server, nil)
 	scaling.RegisterWakeup(server, nil, nil, nil)
-	recovery.Register(server, nil, nil, nil)
+	schedulerapi.RegisterNotes(server, nil, nil, nil)
 
 	streams := make(map[string]bool)
 	for service, info := range server.GetServiceInfo() {

@@ -10,10 +10,10 @@ const (
 	PostgreSQL Kind = "postgresql"
 )
 
-// Key is the key of recovery.ConfigMap in which the scheduler records the Kind that has the jobs.
+// Key is the key of schedulerapi.RecoveryConfigMap in which the scheduler records the Kind that has the jobs.
 const Key = "store"
 
-// Recorded returns the Kind that has the jobs, given the ConfigMap's values of Key and recovery.CreatedKey. Releases
+// Recorded returns the Kind that has the jobs, given the ConfigMap's values of Key and schedulerapi.CreatedKey. Releases
 // that know only etcd write only the second value.
 func Recorded(store, created string) Kind {
 	if store == "" && created != "" {

@@ -1,8 +1,4 @@
-// Package recovery is how sidecars and operators recover after the scheduler has lost data.
-//
-// The scheduler's store notes when its data was created or restored. The timers of a workflow that began earlier are not in it,
-// so one sidecar of each app creates them again from the histories, and the store notes that too.
-package recovery
+package schedulerapi
 
 import (
 	"context"
@@ -14,9 +10,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
+
+// This file is how sidecars and operators recover after the scheduler has lost data.
+//
+// The scheduler's store notes when its data was created or restored. The timers of a workflow that began earlier are not in it,
+// so one sidecar of each app creates them again from the histories, and the store notes that too.
 
 const (
 	// maxScopes is how many scopes of an app are remembered, and maxScope the most bytes of one.
@@ -49,10 +49,10 @@ const (
 // last finished for the app. For that app, it counts like RestoredNote.
 const ImportedNotes = "imported-v1/"
 
-// Now returns a value for CreatedNote, RestoredNote or ImportedNotes.
-func Now() string { return time.Now().UTC().Format(time.RFC3339Nano) }
+// NoteNow returns a value for CreatedNote, RestoredNote or ImportedNotes.
+func NoteNow() string { return time.Now().UTC().Format(time.RFC3339Nano) }
 
-// Notes are short texts that a scheduler's store keeps beside the jobs. The handlers of Register call both methods
+// Notes are short texts that a scheduler's store keeps beside the jobs. The handlers of RegisterNotes call both methods
 // concurrently. They may block until the context ends.
 type Notes interface {
 	// Note returns "" if there is none with the key.
@@ -60,16 +60,16 @@ type Notes interface {
 	SetNote(ctx context.Context, key, value string) error
 }
 
-// An Observer learns how far the apps are. The handlers of Register call it concurrently.
-type Observer interface {
+// An NotesObserver learns how far the apps are. The handlers of RegisterNotes call it concurrently.
+type NotesObserver interface {
 	// Recovering says that a sidecar of the app has yet to recover. It must not block.
 	Recovering(namespace, appID string)
 	// Recovered says that the app has recovered from all losses until a time. It may block until the context ends.
 	Recovered(ctx context.Context, namespace, appID string, until time.Time)
 }
 
-// Register offers schedulerext.RecoveryService. authorize says whether the caller may act as an app; it may be nil.
-func Register(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx context.Context, namespace, appID string) error, o Observer) {
+// RegisterNotes offers schedulerext.RecoveryService. authorize says whether the caller may act as an app; it may be nil.
+func RegisterNotes(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx context.Context, namespace, appID string) error, o NotesObserver) {
 	s := handlers{notes, authorize, o}
 	schedulerext.Register(server, schedulerext.Unary(schedulerext.RecoveryCheck, s.check), schedulerext.Unary(schedulerext.RecoveryDone, s.done))
 }
@@ -77,11 +77,11 @@ func Register(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx cont
 type handlers struct {
 	notes     Notes
 	authorize func(ctx context.Context, namespace, appID string) error
-	observer  Observer
+	observer  NotesObserver
 }
 
 // NotesOf returns how the keys of the notes about a namespace's apps begin.
-func NotesOf(namespace string) string { return schedulerapi.Prefix(schedulerapi.Job, namespace) }
+func NotesOf(namespace string) string { return Prefix(Job, namespace) }
 
 // appNote is the one note about an app, in JSON: the scopes that have recovered from the data of that time.
 type appNote struct {
@@ -91,7 +91,7 @@ type appNote struct {
 
 // read returns the note about an app and its key, if the caller may act as the app.
 func (h handlers) read(ctx context.Context, app schedulerext.ScopedApp) (note appNote, _ string, _ error) {
-	key := schedulerapi.Key{Namespace: app.Namespace, AppID: app.AppID, Name: "recovered-v1"}
+	key := Key{Namespace: app.Namespace, AppID: app.AppID, Name: "recovered-v1"}
 	if err := key.Validate(); err != nil {
 		return note, "", status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -118,7 +118,7 @@ func (h handlers) check(ctx context.Context, app schedulerext.ScopedApp) (schedu
 	}
 	var state schedulerext.RecoveryState
 	var restored, imported time.Time
-	importedNote := ImportedNotes + schedulerapi.Prefix(schedulerapi.Job, app.Namespace, app.AppID)
+	importedNote := ImportedNotes + Prefix(Job, app.Namespace, app.AppID)
 	for key, at := range map[string]*time.Time{CreatedNote: &state.Founded, RestoredNote: &restored, importedNote: &imported} {
 		text, err := h.notes.Note(ctx, key)
 		if err != nil {

@@ -1,9 +1,9 @@
-package recovery
+package schedulerapi
 
-// In Kubernetes, a ConfigMap outlives the volumes, and so shows that the data is newer than the installation.
+// In Kubernetes, a RecoveryConfigMap outlives the volumes, and so shows that the data is newer than the installation.
 const (
-	// ConfigMap is its name, in the namespace of the control plane.
-	ConfigMap = "dapr-scheduler-data"
+	// RecoveryConfigMap is its name, in the namespace of the control plane.
+	RecoveryConfigMap = "dapr-scheduler-data"
 	// CreatedKey has the CreatedNote that the leader saw last.
 	CreatedKey = "created"
 	// LostKey has the time at which that changed, until the operator removes it.
