@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -145,7 +145,7 @@ func (g guideline) worksWith(ready, replicas int) bool {
 // usesPostgreSQL reports whether a pod is a scheduler that has no etcd beside its database.
 func usesPostgreSQL(pod *corev1.Pod) bool {
 	store, moving := installer.ConfiguredJobStore(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: pod.Spec}}})
-	return store == storekind.PostgreSQL && !moving
+	return store == schedulerapi.StorePostgreSQL && !moving
 }
 
 func selects(selector *metav1.LabelSelector, pod *corev1.Pod) bool {

@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -37,7 +36,7 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 	case jobs.Store != "" && jobs.Store != store:
 		return []Finding{problem("the scheduler is set up for %s, but its jobs are in %s", store, jobs.Store).WithEffect("the scheduler does not start, so jobs, reminders and workflows wait").
 			WithFix("undo that change, or move the jobs: with GitOps, roll out dapr_scheduler.moveJobsTo=%s; otherwise: %s", string(store), s.reinstall())}, nil
-	case pods == 0, pods != members && store == storekind.Etcd:
+	case pods == 0, pods != members && store == schedulerapi.StoreEtcd:
 		return []Finding{problem("%s is scaled to %d, but needs %s", set.Name, pods, quantity.Count(members, "pod")).
 			WithEffect("jobs and reminders fire only while most of its members run, and further pods cannot join them").
 			WithFix("kubectl scale statefulset/%s -n %s --replicas=%d", set.Name, s.namespace, members)}, nil
@@ -47,7 +46,7 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 		return []Finding{warn("%s", loss).WithEffect("sidecars restore the timers of workflows, but not jobs and the reminders of actors").
 			WithFix(`dapr scheduler import -k --keep-existing -f BACKUP, or let the apps create them again; then: kubectl patch configmap %s -n %s -p '{"data":{"%s":null}}'`,
 				schedulerapi.RecoveryConfigMap, s.namespace, schedulerapi.LostKey)}, nil
-	case store == storekind.PostgreSQL:
+	case store == schedulerapi.StorePostgreSQL:
 		return []Finding{okay("the scheduler keeps its jobs in your PostgreSQL")}, nil
 	case len(set.Spec.VolumeClaimTemplates) > 0:
 		return []Finding{okay("the scheduler keeps its jobs on %s", quantity.Count(members, "volume"))}, nil

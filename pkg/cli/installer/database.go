@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // TryDatabase tests the scheduler's connection string in a short-lived pod, if the upgrade changes its Secret or moves
@@ -51,7 +51,7 @@ func (p *UpgradePlan) databaseCheck() (*corev1.PodTemplateSpec, []string, error)
 		return nil, nil, err
 	}
 	args := []string{"check-postgresql", JobStoreConnectionFlag + "=" + SchedulerFlag(set, JobStoreConnectionFlag), "--created=" + p.jobs.Created}
-	if moves && p.store.to == storekind.PostgreSQL {
+	if moves && p.store.to == schedulerapi.StorePostgreSQL {
 		args = append(args, "--receives-jobs")
 	}
 	// The upgrade may have yet to create the service account, and the Secret for etcd.

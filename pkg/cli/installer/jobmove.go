@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -27,9 +27,9 @@ var (
 	postgreSQLSecret = []string{schedulerChart, "postgresql", "secretName"}
 	moveJobsTo       = []string{schedulerChart, "moveJobsTo"}
 	// storeValues are the values of the scheduler that say how it reaches a store.
-	storeValues = map[storekind.Kind][]string{
-		storekind.Etcd:       {"cluster", "etcdEmbed", "etcdClientEndpoints", "etcdClientUsername", "etcdClientPassword"},
-		storekind.PostgreSQL: {"postgresql"},
+	storeValues = map[schedulerapi.StoreKind][]string{
+		schedulerapi.StoreEtcd:       {"cluster", "etcdEmbed", "etcdClientEndpoints", "etcdClientUsername", "etcdClientPassword"},
+		schedulerapi.StorePostgreSQL: {"postgresql"},
 	}
 )
 
@@ -41,7 +41,7 @@ var (
 //
 // The scheduler records where the jobs are, so a repeated command goes on from any point, in either direction.
 type storeChange struct {
-	to storekind.Kind
+	to schedulerapi.StoreKind
 	// moves is false if the jobs are already in the new store. Otherwise the plan's request is the second revision.
 	moves bool
 	// first is the plan of the first revision, or nil. last has the values of the third.
@@ -51,7 +51,7 @@ type storeChange struct {
 
 // endMove turns the values of a move into those that follow it.
 func endMove(v helm.Values) {
-	if storekind.Kind(v.Text(moveJobsTo...)) == storekind.Etcd {
+	if schedulerapi.StoreKind(v.Text(moveJobsTo...)) == schedulerapi.StoreEtcd {
 		v.Remove(postgreSQLSecret...)
 	}
 	v.Remove(moveJobsTo...)
@@ -61,7 +61,7 @@ func endMove(v helm.Values) {
 // for etcd, so that number comes from the revision before it.
 func (p *UpgradePlan) chosenValues(ctx context.Context) (helm.Values, error) {
 	v := p.previous.Values.Clone()
-	if storekind.Kind(v.Text(moveJobsTo...)) != storekind.PostgreSQL {
+	if schedulerapi.StoreKind(v.Text(moveJobsTo...)) != schedulerapi.StorePostgreSQL {
 		return v, nil
 	}
 	history, err := p.runner.History(ctx, release)
@@ -77,15 +77,15 @@ func (p *UpgradePlan) chosenValues(ctx context.Context) (helm.Values, error) {
 }
 
 // storeOf returns the store for values that move no jobs.
-func storeOf(v helm.Values) storekind.Kind {
+func storeOf(v helm.Values) schedulerapi.StoreKind {
 	if v.Text(postgreSQLSecret...) != "" {
-		return storekind.PostgreSQL
+		return schedulerapi.StorePostgreSQL
 	}
-	return storekind.Etcd
+	return schedulerapi.StoreEtcd
 }
 
 // usesOnly reports whether a revision gives the scheduler no other store.
-func usesOnly(r *helm.Release, kind storekind.Kind) bool {
+func usesOnly(r *helm.Release, kind schedulerapi.StoreKind) bool {
 	return r.Values.Text(moveJobsTo...) == "" && storeOf(r.Values) == kind
 }
 
@@ -120,7 +120,7 @@ func (c *ControlPlane) planStore(ctx context.Context, p *UpgradePlan, newest *he
 }
 
 // keepStore sets the values for a store as they were in the last revision that used it.
-func (p *UpgradePlan) keepStore(ctx context.Context, v helm.Values, kind storekind.Kind) error {
+func (p *UpgradePlan) keepStore(ctx context.Context, v helm.Values, kind schedulerapi.StoreKind) error {
 	history, err := p.runner.History(ctx, release)
 	if err != nil {
 		return fmt.Errorf("read the history of the release: %w", err)
@@ -135,12 +135,12 @@ func (p *UpgradePlan) keepStore(ctx context.Context, v helm.Values, kind storeki
 			continue
 		}
 		copyValues(v, r.Values, storeValues[kind]...)
-		if kind == storekind.Etcd {
+		if kind == schedulerapi.StoreEtcd {
 			v.Put(kubernetes.SchedulerMembers(set), schedulerChart, "replicaCount")
 		}
 		return nil
 	}
-	if kind == storekind.PostgreSQL {
+	if kind == schedulerapi.StorePostgreSQL {
 		return fmt.Errorf("nothing was changed: the scheduler's jobs are in PostgreSQL; first name its Secret with --set %s.postgresql.secretName=NAME", schedulerChart)
 	}
 	return nil

@@ -11,7 +11,6 @@ import (
 	clientset "k8s.io/client-go/kubernetes"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
 // This file finds out which kind of store a cluster's scheduler is set up for, and which one has its jobs.
@@ -33,20 +32,20 @@ func SchedulerFlag(set *appsv1.StatefulSet, name string) string {
 }
 
 // ConfiguredJobStore returns the store from which the scheduler serves. moving reports whether it first moves the jobs there.
-func ConfiguredJobStore(set *appsv1.StatefulSet) (kind storekind.Kind, moving bool) {
+func ConfiguredJobStore(set *appsv1.StatefulSet) (kind schedulerapi.StoreKind, moving bool) {
 	if target := SchedulerFlag(set, "--move-jobs-to"); target != "" {
-		return storekind.Kind(target), true
+		return schedulerapi.StoreKind(target), true
 	}
 	if SchedulerFlag(set, JobStoreConnectionFlag) != "" {
-		return storekind.PostgreSQL, false
+		return schedulerapi.StorePostgreSQL, false
 	}
-	return storekind.Etcd, false
+	return schedulerapi.StoreEtcd, false
 }
 
 // A JobStoreRecord is what the scheduler has written about its data. It is empty until a scheduler has led.
 type JobStoreRecord struct {
 	// Store has the jobs.
-	Store storekind.Kind
+	Store schedulerapi.StoreKind
 	// Created identifies the data, and stays the same in a move.
 	Created string
 }
@@ -61,5 +60,5 @@ func ReadJobStore(ctx context.Context, cluster clientset.Interface, namespace st
 		return JobStoreRecord{}, fmt.Errorf("read the ConfigMap %s: %w", schedulerapi.RecoveryConfigMap, err)
 	}
 	created := known.Data[schedulerapi.CreatedKey]
-	return JobStoreRecord{Store: storekind.Recorded(known.Data[storekind.Key], created), Created: created}, nil
+	return JobStoreRecord{Store: schedulerapi.RecordedStore(known.Data[schedulerapi.StoreKindKey], created), Created: created}, nil
 }

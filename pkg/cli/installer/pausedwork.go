@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // This file predicts which work of the apps pauses while pods of the control plane are replaced, and for how long.
@@ -108,7 +108,7 @@ func (u UpgradePauses) sentence(s service) string {
 func needed(workload *unstructured.Unstructured, running int) int {
 	var set appsv1.StatefulSet
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &set) == nil {
-		if store, _ := ConfiguredJobStore(&set); store == storekind.PostgreSQL {
+		if store, _ := ConfiguredJobStore(&set); store == schedulerapi.StorePostgreSQL {
 			return 1
 		}
 	}

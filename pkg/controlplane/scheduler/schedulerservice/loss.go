@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -74,10 +73,10 @@ func (r *replica) compareData(ctx context.Context) error {
 	configMaps := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps")
 	known, err := configMaps.Get(ctx, r.options.namespace, schedulerapi.RecoveryConfigMap)
 	kind := string(r.options.kind())
-	if err != nil || known.Data[schedulerapi.CreatedKey] == created && known.Data[storekind.Key] == kind {
+	if err != nil || known.Data[schedulerapi.CreatedKey] == created && known.Data[schedulerapi.StoreKindKey] == kind {
 		return err
 	}
-	change := map[string]string{schedulerapi.CreatedKey: created, storekind.Key: kind}
+	change := map[string]string{schedulerapi.CreatedKey: created, schedulerapi.StoreKindKey: kind}
 	if r.gate.closed.Load() {
 		for key, note := range map[string]string{schedulerapi.LastUsedKey: schedulerapi.LastUsedNote, schedulerapi.ResumedKey: schedulerapi.ResumedNote} {
 			if change[key], err = r.store.Note(ctx, note); err != nil {

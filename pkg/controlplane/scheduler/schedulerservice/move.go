@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -19,18 +18,18 @@ const (
 )
 
 // kind returns the store from which this scheduler serves.
-func (o *options) kind() storekind.Kind {
+func (o *options) kind() schedulerapi.StoreKind {
 	if o.postgresql.source == nil {
-		return storekind.Etcd
+		return schedulerapi.StoreEtcd
 	}
-	return cmp.Or(o.moveTo, storekind.PostgreSQL)
+	return cmp.Or(o.moveTo, schedulerapi.StorePostgreSQL)
 }
 
 func (o *options) validateMove() error {
 	switch {
 	case o.moveTo == "":
 		return nil
-	case o.moveTo != storekind.Etcd && o.moveTo != storekind.PostgreSQL:
+	case o.moveTo != schedulerapi.StoreEtcd && o.moveTo != schedulerapi.StorePostgreSQL:
 		return service.Usagef("--move-jobs-to %q: use etcd or postgresql", o.moveTo)
 	case o.postgresql.source == nil:
 		return service.Usagef("--move-jobs-to needs both stores: set --%s", connectionFileFlag)
@@ -40,7 +39,7 @@ func (o *options) validateMove() error {
 
 // checkRecordedStore keeps a scheduler from starting on an empty or outdated store, while the other one has the jobs.
 func (o *options) checkRecordedStore(env service.LookupEnv) error {
-	recorded := storekind.Recorded(env.Get(recordedStoreVariable), env.Get(recordedCreatedVariable))
+	recorded := schedulerapi.RecordedStore(env.Get(recordedStoreVariable), env.Get(recordedCreatedVariable))
 	if o.moveTo != "" || recorded == "" || recorded == o.kind() {
 		return nil
 	}
@@ -139,7 +138,7 @@ func (r *replica) recordOtherStore(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	if err := r.record(ctx, map[string]string{storekind.Key: string(r.options.kind().Other())}); err != nil {
+	if err := r.record(ctx, map[string]string{schedulerapi.StoreKindKey: string(r.options.kind().Other())}); err != nil {
 		r.Log.Warn("The ConfigMap "+schedulerapi.RecoveryConfigMap+" may name the wrong store", "error", err)
 	}
 }

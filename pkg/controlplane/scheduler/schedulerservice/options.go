@@ -20,7 +20,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
@@ -56,7 +55,7 @@ type options struct {
 	trustDomain, anchorsFile, sentryAddress string
 
 	postgresql postgresqlOptions
-	moveTo     storekind.Kind
+	moveTo     schedulerapi.StoreKind
 
 	embed   bool
 	prefix  string

@@ -32,7 +32,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -139,7 +138,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	// Jobs in the user's database outlive their namespace, like the state beside them.
-	if r.cluster != nil && o.watchNamespaces && o.kind() == storekind.Etcd {
+	if r.cluster != nil && o.watchNamespaces && o.kind() == schedulerapi.StoreEtcd {
 		g.Go(func() error { return r.watchNamespaces(ctx) })
 	}
 	if r.cluster != nil && p.Env.Get(importingVariable) != "" {
@@ -238,7 +237,7 @@ func (r *replica) withEtcd(ctx context.Context, use func(context.Context, electi
 	config.Identity, config.Log, config.Wait, config.Promotions = r.identity, r.Log, r.router.wait, r.promotions
 	config.Restart = restart
 	// After a move to PostgreSQL, a member that is scaled down would wait in vain for the others to remove it.
-	if r.cluster != nil && o.kind() == storekind.Etcd {
+	if r.cluster != nil && o.kind() == schedulerapi.StoreEtcd {
 		config.Wanted = r.wantedPods
 	}
 	return etcdmember.Run(ctx, config, func(ctx context.Context, m *etcdmember.Member) error {

@@ -7,7 +7,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/storekind"
 )
 
 // A store has the jobs and notes, and works while this replica leads.
@@ -22,7 +21,7 @@ type store interface {
 // newStores creates the stores that the flags select. It does not connect.
 func (r *replica) newStores(self etcdstore.Candidate) {
 	o := r.options
-	reports := func(kind storekind.Kind) etcdstore.Options {
+	reports := func(kind schedulerapi.StoreKind) etcdstore.Options {
 		to := etcdstore.Options{Log: r.Log, Follow: r.router.follow, Wait: r.router.wait, Candidates: r.router.setReplicas}
 		if kind != o.kind() {
 			to.Candidates = func([]etcdstore.Candidate) {} // both elections run during a move, and sidecars get one list
@@ -30,13 +29,13 @@ func (r *replica) newStores(self etcdstore.Candidate) {
 		return to
 	}
 	if o.postgresql.source != nil {
-		r.postgresql = pgstore.New(o.postgresql.source, self, reports(storekind.PostgreSQL))
+		r.postgresql = pgstore.New(o.postgresql.source, self, reports(schedulerapi.StorePostgreSQL))
 		r.store = r.postgresql
 	}
 	if o.postgresql.source == nil || o.moveTo != "" {
-		r.etcd = etcdstore.New(o.prefix, self, reports(storekind.Etcd))
+		r.etcd = etcdstore.New(o.prefix, self, reports(schedulerapi.StoreEtcd))
 	}
-	if o.kind() == storekind.Etcd {
+	if o.kind() == schedulerapi.StoreEtcd {
 		r.store = r.etcd
 	}
 }
@@ -55,9 +54,9 @@ func (r *replica) campaign(ctx context.Context) error {
 	}
 	return r.withEtcd(ctx, func(ctx context.Context, inEtcd election) error {
 		switch r.options.moveTo {
-		case storekind.PostgreSQL:
+		case schedulerapi.StorePostgreSQL:
 			return r.move(ctx, r.etcd, inEtcd, r.campaignInPostgreSQL)
-		case storekind.Etcd:
+		case schedulerapi.StoreEtcd:
 			return r.move(ctx, r.postgresql, r.campaignInPostgreSQL, inEtcd)
 		}
 		return r.serve(ctx, inEtcd, MoveMark{})
