@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
@@ -51,7 +51,7 @@ func (s *Sidecar) scopeOf(id string) (string, error) {
 		return "", nil
 	}
 	const unusedID = "00000000" // as long as a real one, for the limit of keys
-	return schedulerext.StoreScope(cmp.Or(id, unusedID)), nil
+	return schedulerapi.StoreScope(cmp.Or(id, unusedID)), nil
 }
 
 func (s *Sidecar) firstStorePath() string {

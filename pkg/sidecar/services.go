@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -138,7 +137,7 @@ func (s *Sidecar) newTracker(name string) *workload.Tracker {
 		return nil
 	}
 	return workload.New(workload.Options{
-		App: schedulerext.App{Namespace: s.o.Namespace, AppID: s.o.AppID}, Sidecar: name, Scheduler: s.scheduler,
+		App: schedulerapi.App{Namespace: s.o.Namespace, AppID: s.o.AppID}, Sidecar: name, Scheduler: s.scheduler,
 		WakeOnCall: s.o.WakeOnCall, Holder: s.sessions.IsHolder(), WakeTimeout: s.o.WakeTimeout, Log: telemetry.Scope(s.base, "dapr.runtime.scheduler"),
 	})
 }

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -183,7 +184,7 @@ func (r *replica) receive(name string) {
 				return err
 			}
 			header, _ := stream.Header()
-			require.NotEmpty(r.T, header.Get(schedulerapi.TakesBackHeader), "also through a follower")
+			require.NotEmpty(r.T, header.Get(capability.TakesBackKey), "also through a follower")
 			_ = stream.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Result{
 				Result: &schedulerv1.WatchJobsRequestResult{Id: firing.GetId()},
 			}})
@@ -219,7 +220,7 @@ func (r *replica) waitHosts(all ...*replica) {
 func leaderAndOthers(t *testing.T, all ...*replica) (leader *replica, others []*replica) {
 	t.Helper()
 	require.NoError(t, all[0].persist(func(ctx context.Context) error {
-		hosts, err := all[0].WatchHosts(metadata.AppendToOutgoingContext(ctx, schedulerapi.LeaderOnlyHeader, "true"), &schedulerv1.WatchHostsRequest{})
+		hosts, err := all[0].WatchHosts(metadata.AppendToOutgoingContext(ctx, capability.LeaderOnlyKey, "true"), &schedulerv1.WatchHostsRequest{})
 		for err == nil && leader == nil {
 			var named *schedulerv1.WatchHostsResponse
 			if named, err = hosts.Recv(); err == nil {

@@ -34,6 +34,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
+	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/test/helpers/authority"
@@ -111,7 +112,7 @@ func TestSchedulersOutliveTheirLeader(t *testing.T) {
 func (r *replica) requireSendsSidecarsOn() {
 	r.T.Helper()
 	eventually.NoError(r.T, 2*rig.Deadline, func() error {
-		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(r.T.Context(), schedulerapi.LeaderOnlyHeader, "true"), rig.Deadline)
+		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(r.T.Context(), capability.LeaderOnlyKey, "true"), rig.Deadline)
 		defer cancel()
 		hosts, err := r.WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
 		for err == nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
 )
 
@@ -36,7 +36,7 @@ func (p refreshingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold,
 	if reservedactor.Is(actorType) {
 		return false, nil
 	}
-	return p.block.o.Work.Await(ctx, hold, schedulerext.WakeTarget{ActorType: actorType}, func(ctx context.Context) bool {
+	return p.block.o.Work.Await(ctx, hold, schedulerapi.WakeTarget{ActorType: actorType}, func(ctx context.Context) bool {
 		hosts, _ := p.Hosts(ctx, actorType) // without tables there are none
 		return len(hosts) > 0
 	})

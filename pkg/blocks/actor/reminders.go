@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/protofield"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -182,7 +181,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 		return nil
 	}
 	reminder := &internalsv1.Reminder{ActorType: actor.Type, ActorId: actor.ID, Name: name, Data: firing.GetData()}
-	schedulerext.SetStamp(reminder, schedulerext.StampOf(firing))
+	schedulerapi.SetStamp(reminder, schedulerapi.StampOf(firing))
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: reminder})
 	if isAny(err, host.ErrFull, admission.ErrBusy, admission.ErrOverloaded) {
 		b.log.Log(ctx, b.reminderLog.Level(), "a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
@@ -211,7 +210,7 @@ const checkTimeout = 2 * time.Second
 // Any sidecar and the command line can have done that, so only the scheduler knows. If the check fails, the firing is
 // delivered.
 func (b *Block) withdrawn(ctx context.Context, r *internalsv1.Reminder) bool {
-	stamp := schedulerext.StampOf(r)
+	stamp := schedulerapi.StampOf(r)
 	if stamp == 0 || b.o.Scheduler == nil {
 		return false
 	}

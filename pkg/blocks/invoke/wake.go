@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
@@ -30,7 +30,7 @@ func (b *Block) reachOrWake(ctx context.Context, c callee, hold *workload.Hold, 
 		if err == nil || arrived || !again(err) {
 			return err
 		}
-		target := schedulerext.WakeTarget{App: schedulerext.App{Namespace: c.namespace, AppID: c.appID}}
+		target := schedulerapi.WakeTarget{App: schedulerapi.App{Namespace: c.namespace, AppID: c.appID}}
 		woken, asleep := b.o.Work.Await(ctx, hold, target, func(ctx context.Context) bool { return b.hasReplica(ctx, c) })
 		if asleep != nil {
 			return asleep

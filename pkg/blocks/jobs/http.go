@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient/joboptions"
@@ -135,12 +135,12 @@ type jobJSON struct {
 	Data           any                         `json:"data,omitempty"`
 	FailurePolicy  json.RawMessage             `json:"failurePolicy,omitempty"`
 	CollapseMissed bool                        `json:"collapseMissed,omitempty"`
-	StartWorkflow  *schedulerext.StartWorkflow `json:"startWorkflow,omitempty"`
+	StartWorkflow  *schedulerapi.StartWorkflow `json:"startWorkflow,omitempty"`
 }
 
 func toJSON(job Job) jobJSON {
 	out := jobJSON{Name: job.GetName(), Schedule: job.Schedule, Repeats: job.Repeats, DueTime: job.DueTime, TTL: job.Ttl, CollapseMissed: job.CollapseMissed}
-	out.StartWorkflow, _ = schedulerext.WorkflowOf(job.Job) // the scheduler has checked it
+	out.StartWorkflow, _ = schedulerapi.WorkflowOf(job.Job) // the scheduler has checked it
 	if data := job.GetData(); data != nil {
 		out.Data = map[string]any{"@type": data.GetTypeUrl(), "value": data.GetValue()} // for types that only the app knows
 		if exact := exactJSON(data); exact != nil {

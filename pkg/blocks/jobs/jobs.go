@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
@@ -122,8 +121,8 @@ func (b *Block) Schedule(ctx context.Context, job Job, overwrite bool) error {
 		return b.errEmpty("Name", codeNameEmpty)
 	case isBlank(job.GetSchedule()) && isBlank(job.GetDueTime()):
 		return b.errEmpty("Schedule", codeScheduleEmpty)
-	case schedulerext.IsCron(job.GetName()):
-		return b.errName("names that begin with " + schedulerext.CronPrefix + " are reserved for cron bindings; use another one")
+	case schedulerapi.IsCron(job.GetName()):
+		return b.errName("names that begin with " + schedulerapi.CronPrefix + " are reserved for cron bindings; use another one")
 	}
 	if err := schedulerapi.ValidateName(job.GetName()); err != nil {
 		return b.errName(err.Error())
@@ -239,8 +238,8 @@ func fromStored(name string, stored *schedulerv1.Job) Job {
 	if job.FailurePolicy == nil { // Some releases of the Go SDK panic without a policy, and Dapr's quickstarts expect this one.
 		job.FailurePolicy = schedulerapi.DaprsDefaultPolicy()
 	}
-	if workflow, _ := schedulerext.WorkflowOf(stored); workflow != nil {
-		schedulerext.SetWorkflow(job.Job, workflow.Encode())
+	if workflow, _ := schedulerapi.WorkflowOf(stored); workflow != nil {
+		schedulerapi.SetWorkflow(job.Job, workflow.Encode())
 	}
 	return job
 }

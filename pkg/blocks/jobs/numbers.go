@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // keepNumbers adds the JSON from which the data was made, if the data has not kept its numbers. The data of an HTTP client
@@ -15,7 +15,7 @@ import (
 func keepNumbers(data *anypb.Any, text json.RawMessage) {
 	var compact bytes.Buffer
 	if changesNumbers(text) && json.Compact(&compact, text) == nil {
-		schedulerext.SetExactJSON(data, compact.Bytes())
+		schedulerapi.SetExactJSON(data, compact.Bytes())
 	}
 }
 
@@ -35,7 +35,7 @@ func changesNumbers(text json.RawMessage) bool {
 
 // exactJSON returns what keepNumbers has added, or nil.
 func exactJSON(data *anypb.Any) json.RawMessage {
-	if text := schedulerext.ExactJSON(data); json.Valid(text) {
+	if text := schedulerapi.ExactJSON(data); json.Valid(text) {
 		return text
 	}
 	return nil

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
@@ -191,7 +191,7 @@ func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsRespon
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	job := &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: b.o.Scheduler.JobMetadata()}
-	if stamp := schedulerext.StampOf(firing); stamp != 0 && b.o.Scheduler.Outdated(ctx, job, stamp) {
+	if stamp := schedulerapi.StampOf(firing); stamp != 0 && b.o.Scheduler.Outdated(ctx, job, stamp) {
 		return errWithdrawn
 	}
 	return nil

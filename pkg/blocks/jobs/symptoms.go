@@ -8,7 +8,7 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 )
@@ -72,7 +72,7 @@ func (b *Block) misspelledWorkflows(ctx context.Context) (found []symptom.Sympto
 		if err != nil {
 			continue
 		}
-		if w, _ := schedulerext.WorkflowOf(job); w != nil && w.Name == workflow {
+		if w, _ := schedulerapi.WorkflowOf(job); w != nil && w.Name == workflow {
 			found = append(found, diagnostics.Setting("the job "+name, "%s", why))
 		}
 	}

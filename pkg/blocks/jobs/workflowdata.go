@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Dapr's messages have no field for the workflow of a job, and not every SDK can send metadata. So the job's data names
@@ -18,7 +18,7 @@ import (
 const workflowKey, inputKey = "dapr.io/startWorkflow", "input"
 
 // workflowIn returns the workflow that the data of a job names, and its input. It returns nil for data that is for the app.
-func workflowIn(data *anypb.Any) (*schedulerext.StartWorkflow, json.RawMessage, error) {
+func workflowIn(data *anypb.Any) (*schedulerapi.StartWorkflow, json.RawMessage, error) {
 	// This spares decoding the data of other jobs. Some encoders escape the key's slash.
 	if !bytes.Contains(data.GetValue(), []byte("startWorkflow")) {
 		return nil, nil, nil
@@ -39,7 +39,7 @@ func workflowIn(data *anypb.Any) (*schedulerext.StartWorkflow, json.RawMessage, 
 			return nil, nil, fmt.Errorf("the data of the job has %.100q beside %s: move it into %q", key, workflowKey, inputKey)
 		}
 	}
-	workflow, strict := new(schedulerext.StartWorkflow), json.NewDecoder(bytes.NewReader(fields[workflowKey]))
+	workflow, strict := new(schedulerapi.StartWorkflow), json.NewDecoder(bytes.NewReader(fields[workflowKey]))
 	strict.DisallowUnknownFields()
 	if strict.Decode(workflow) != nil {
 		return nil, nil, fmt.Errorf(`%s must be an object with the texts name and, if you need it, overlap: write {"name": "NAME"}`, workflowKey)

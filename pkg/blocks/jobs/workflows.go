@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -35,13 +35,13 @@ const (
 )
 
 // scheduleWorkflow stores a job that starts a workflow.
-func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJobRequest, w schedulerext.StartWorkflow) error {
+func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJobRequest, w schedulerapi.StartWorkflow) error {
 	switch {
 	case w.Overlap != "":
 	case isBlank(req.GetJob().GetSchedule()):
-		w.Overlap = schedulerext.OverlapStart
+		w.Overlap = schedulerapi.OverlapStart
 	default:
-		w.Overlap = schedulerext.OverlapSkip
+		w.Overlap = schedulerapi.OverlapSkip
 	}
 	if err := w.Validate(); err != nil {
 		return errMalformed("%w", err)
@@ -52,8 +52,8 @@ func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJ
 	if err := b.o.Workflows.Check(); err != nil {
 		return b.errCannotStart(err.Error())
 	}
-	schedulerext.SetWorkflow(req.GetJob(), w.Encode())
-	req.Metadata.Target = schedulerext.WorkflowTarget()
+	schedulerapi.SetWorkflow(req.GetJob(), w.Encode())
+	req.Metadata.Target = schedulerapi.WorkflowTarget()
 	err := b.o.Scheduler.Schedule(ctx, req)
 	if status.Code(err) == codes.InvalidArgument {
 		// Only a scheduler that does not know the target also refuses this request.
@@ -114,15 +114,15 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 // startOf returns the request to start the workflow of a firing. Its id is the job's name with the planned time of the
 // firing.
 func startOf(firing *schedulerv1.WatchJobsResponse) (eventtarget.Start, error) {
-	w, err := schedulerext.WorkflowOf(firing)
+	w, err := schedulerapi.WorkflowOf(firing)
 	if w == nil || err != nil {
 		// A sidecar of a later release may know the format.
 		return eventtarget.Start{}, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, cmp.Or(err, errors.ErrUnsupported))
 	}
 	prefix := idPrefix(firing.GetName())
-	start := eventtarget.Start{Workflow: w.Name, InstanceID: prefix + "-" + schedulerext.Planned(firing).Format("20060102T150405.999999Z")}
-	if w.Overlap == schedulerext.OverlapSkip {
-		start.Series, start.Sender = prefix, schedulerext.StampOf(firing)
+	start := eventtarget.Start{Workflow: w.Name, InstanceID: prefix + "-" + schedulerapi.Planned(firing).Format("20060102T150405.999999Z")}
+	if w.Overlap == schedulerapi.OverlapSkip {
+		start.Series, start.Sender = prefix, schedulerapi.StampOf(firing)
 	}
 	_, start.Input, err = workflowIn(firing.GetData())
 	return start, err

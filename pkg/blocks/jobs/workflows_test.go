@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 func TestTheDataOfEachSDKNamesAWorkflow(t *testing.T) {
@@ -33,7 +33,7 @@ func TestTheDataOfEachSDKNamesAWorkflow(t *testing.T) {
 	for _, data := range all {
 		workflow, input, err := workflowIn(data)
 		require.NoError(t, err)
-		assert.Equal(t, &schedulerext.StartWorkflow{Name: "report"}, workflow, data.GetTypeUrl())
+		assert.Equal(t, &schedulerapi.StartWorkflow{Name: "report"}, workflow, data.GetTypeUrl())
 		assert.JSONEq(t, `{"id": "a"}`, string(input), data.GetTypeUrl())
 	}
 }
@@ -67,7 +67,7 @@ func FuzzStartOf(f *testing.F) {
 	f.Add("a", "2 queue report", []byte{0xff})
 	f.Fuzz(func(t *testing.T, name, workflow string, data []byte) {
 		firing := &schedulerv1.WatchJobsResponse{Name: name, Data: &anypb.Any{Value: data}}
-		schedulerext.SetWorkflow(firing, workflow)
+		schedulerapi.SetWorkflow(firing, workflow)
 		start, err := startOf(firing)
 		if err != nil {
 			return

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
@@ -110,7 +110,7 @@ func (b *Block) inOtherApp(ctx context.Context, appID string, operation func(con
 		woken := false
 		if b.hasNoHost(ctx, actorType) {
 			var err error
-			target := schedulerext.WakeTarget{App: schedulerext.App{AppID: appID}, Workflows: true}
+			target := schedulerapi.WakeTarget{App: schedulerapi.App{AppID: appID}, Workflows: true}
 			woken, err = b.o.Work.Await(ctx, &hold, target, func(ctx context.Context) bool { return !b.hasNoHost(ctx, actorType) })
 			if err != nil {
 				return err

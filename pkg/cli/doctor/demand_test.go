@@ -15,15 +15,15 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 type listedDemand struct {
-	schedulerext.DemandServer
-	apps []schedulerext.AppDemand
+	schedulerapi.DemandServer
+	apps []schedulerapi.AppDemand
 }
 
-func (l listedDemand) List(context.Context, string) ([]schedulerext.AppDemand, error) {
+func (l listedDemand) List(context.Context, string) ([]schedulerapi.AppDemand, error) {
 	return l.apps, nil
 }
 
@@ -39,7 +39,7 @@ func TestSleepingAppsAreFaultsOnlyIfTheirWorkWaits(t *testing.T) {
 		&appsv1.StatefulSet{ObjectMeta: meta("shop", "books"), Spec: appsv1.StatefulSetSpec{Replicas: new(int32), Template: template("books")}},
 	)
 	server := grpc.NewServer()
-	schedulerext.RegisterDemand(server, listedDemand{apps: []schedulerext.AppDemand{
+	schedulerapi.RegisterDemand(server, listedDemand{apps: []schedulerapi.AppDemand{
 		{Namespace: "shop", AppID: "mail", NextDue: today.Add(3 * time.Hour)},
 		{Namespace: "shop", AppID: "books", Waiting: 2, Since: today.Add(-5 * time.Minute)},
 	}})

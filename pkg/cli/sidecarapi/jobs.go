@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Job is a job of an app as it was registered, without its data. What it does not have is nil.
@@ -12,7 +12,7 @@ type Job struct {
 	Name                   string
 	Schedule, DueTime, TTL *string
 	Repeats                *uint32
-	StartWorkflow          *schedulerext.StartWorkflow
+	StartWorkflow          *schedulerapi.StartWorkflow
 }
 
 // Jobs returns the jobs of the sidecar's app.

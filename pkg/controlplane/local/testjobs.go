@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
@@ -40,7 +39,7 @@ func (j *testJobs) list(ctx context.Context, _ struct{}) (testapi.JobNames, erro
 		switch {
 		case err != nil:
 			return testapi.JobNames{}, err
-		case reservedactor.Is(r.Key.ActorType), schedulerext.IsCron(r.Key.Name):
+		case reservedactor.Is(r.Key.ActorType), schedulerapi.IsCron(r.Key.Name):
 		case r.Key.ActorType == "":
 			jobs[r.Key.Name] = true
 		default:
@@ -75,7 +74,7 @@ func (j *testJobs) Drain(ctx context.Context) (int, error) {
 		}
 		keys = append(keys, r.Key)
 		isNamed := slices.Contains(j.names, r.Key.Name) && !reservedactor.Is(r.Key.ActorType)
-		if isNamed || schedulerext.IsCron(r.Key.Name) { // a reset removes no component
+		if isNamed || schedulerapi.IsCron(r.Key.Name) { // a reset removes no component
 			j.aside[r.Key] = r
 		}
 	}

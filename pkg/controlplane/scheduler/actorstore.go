@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -60,7 +59,7 @@ func (a appEntries) switched(note storeNote) bool {
 	case slices.Contains(note.Stores, a.StoreID):
 		return false
 	case a.Scoped:
-		inMemory := schedulerext.StoreScope("memory") // such a store leaves no data to move
+		inMemory := schedulerapi.StoreScope("memory") // such a store leaves no data to move
 		return a.hasReminders(func(scope string) bool { return scope != a.Scope && scope != inMemory })
 	case len(note.Stores) == 0:
 		return false

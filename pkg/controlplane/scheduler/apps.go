@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const (
@@ -43,13 +43,13 @@ type app struct {
 }
 
 type report struct {
-	schedulerext.Report
+	schedulerapi.Report
 	expires time.Time
 }
 
 // demand takes time in proportion to the app's routes and sidecars, regardless of the number of its jobs.
-func (a *app) demand() schedulerext.AppDemand {
-	d := schedulerext.AppDemand{Namespace: a.namespace, AppID: a.id, Held: a.held, Since: a.heldSince}
+func (a *app) demand() schedulerapi.AppDemand {
+	d := schedulerapi.AppDemand{Namespace: a.namespace, AppID: a.id, Held: a.held, Since: a.heldSince}
 	for r := range a.routes {
 		d.Waiting += r.waiting()
 		d.Since = earlier(d.Since, r.oldest())
@@ -110,7 +110,7 @@ func (e *engine) assign(r *route, a *app) {
 }
 
 // setReport replaces the last report of a sidecar. Each of its holds must have a count.
-func (e *engine) setReport(r schedulerext.Report, now time.Time) error {
+func (e *engine) setReport(r schedulerapi.Report, now time.Time) error {
 	a := e.app(appKey{r.Namespace, r.AppID})
 	defer e.tidyApp(a)
 	old := a.reports[r.Sidecar]
@@ -135,7 +135,7 @@ func (e *engine) setReport(r schedulerext.Report, now time.Time) error {
 		target.held += h.Count
 		target.notify()
 	}
-	a.reports[r.Sidecar] = &report{r, now.Add(schedulerext.ReportLifetime)}
+	a.reports[r.Sidecar] = &report{r, now.Add(schedulerapi.ReportLifetime)}
 	a.holding = holding
 	a.notify()
 	if old != nil {
@@ -192,7 +192,7 @@ func (e *engine) sweep() time.Time {
 // extend lets the report of a sidecar, if it has one, count as if it had just arrived.
 func (a *app) extend(sidecar string, now time.Time) {
 	if r := a.reports[sidecar]; r != nil {
-		r.expires = now.Add(schedulerext.ReportLifetime)
+		r.expires = now.Add(schedulerapi.ReportLifetime)
 	}
 }
 

@@ -8,10 +8,9 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
-// briefList responds to a request with schedulerext.Brief for the reminders with a prefix. It decodes only those that
+// briefList responds to a request with schedulerapi.Brief for the reminders with a prefix. It decodes only those that
 // it returns.
 func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsResponse {
 	response := &schedulerv1.ListJobsResponse{}
@@ -33,7 +32,7 @@ func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsRespon
 			}
 			r.Job.Data = nil
 			named := &schedulerv1.NamedJob{Name: r.Key.Name, Metadata: metadataOf(r), Job: r.Job}
-			schedulerext.SetOmitted(named, omitted)
+			schedulerapi.SetOmitted(named, omitted)
 			response.Jobs, omitted = append(response.Jobs, named), 0
 		}
 		first, omitted = first[:0], 0

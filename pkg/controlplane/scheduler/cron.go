@@ -5,18 +5,17 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // During a rolling update, the replicas of an app can differ in their cron bindings. Each stream says which ones it has.
 
 // cronName returns the name of the job with a key if it belongs to a cron binding, and otherwise "".
 func cronName(key string) string {
-	if !strings.Contains(key, schedulerext.CronPrefix) { // much quicker than parsing
+	if !strings.Contains(key, schedulerapi.CronPrefix) { // much quicker than parsing
 		return ""
 	}
 	parsed, _ := schedulerapi.ParseKey(key) // it was checked before the job was added
-	if parsed.ActorType != "" || !schedulerext.IsCron(parsed.Name) {
+	if parsed.ActorType != "" || !schedulerapi.IsCron(parsed.Name) {
 		return ""
 	}
 	return parsed.Name
@@ -57,7 +56,7 @@ func (e *engine) isOutdatedCron(key string) bool {
 		return false
 	}
 	d := job.definition()
-	stored := schedulerext.Cron{Schedule: d.schedule, Collapse: d.collapse}
+	stored := schedulerapi.Cron{Schedule: d.schedule, Collapse: d.collapse}
 	r := e.routes[job.routeKey()]
 	return r == nil || !slices.ContainsFunc(r.members, func(m *member) bool { return m.stream.crons[name] == stored })
 }

@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const cronJob = "dapr.internal.cron.report"
 
 func withCron(schedule string) *pb.WatchJobsRequestInitial {
 	initial := shop()
-	schedulerext.SetCrons(initial, schedulerext.Crons{cronJob: {Schedule: schedule}})
+	schedulerapi.SetCrons(initial, schedulerapi.Crons{cronJob: {Schedule: schedule}})
 	return initial
 }
 
@@ -28,8 +28,8 @@ func TestCronGoesToAReplicaWithTheBinding(t *testing.T) {
 	require.Equal(t, 1, w.status().Unanswered)
 	for hour := range 3 {
 		firing := with.next()
-		require.Equal(t, epoch.Add(time.Duration(hour+1)*time.Hour), schedulerext.Planned(firing))
-		require.False(t, schedulerext.HasWorkflow(firing))
+		require.Equal(t, epoch.Add(time.Duration(hour+1)*time.Hour), schedulerapi.Planned(firing))
+		require.False(t, schedulerapi.HasWorkflow(firing))
 		with.respond(firing, true)
 	}
 	with.close()

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // scalersReturn is how long autoscalers have to query a new leader, which treats all apps as watched until then.
@@ -19,7 +19,7 @@ const scalersReturn = 2 * time.Minute
 var errNoReportsYet = status.Error(codes.Unavailable, "the scheduler's leader is new, and waits for the reports of sidecars; ask again in a few seconds")
 
 // Demand returns the calls about the demand of apps. Options.Authorize applies only to reports.
-func (s *Scheduler) Demand() schedulerext.DemandServer { return demands{s} }
+func (s *Scheduler) Demand() schedulerapi.DemandServer { return demands{s} }
 
 // Watched reports whether an autoscaler follows an app's demand. It does not block.
 func (s *Scheduler) Watched(namespace, appID string) bool {
@@ -40,28 +40,28 @@ func (e *engine) watched(key appKey, now time.Time) bool {
 
 type demands struct{ *Scheduler }
 
-func (s demands) Report(ctx context.Context, r schedulerext.Report) (schedulerext.ReportAnswer, error) {
+func (s demands) Report(ctx context.Context, r schedulerapi.Report) (schedulerapi.ReportAnswer, error) {
 	if err := r.Validate(); err != nil {
-		return schedulerext.ReportAnswer{}, status.Error(codes.InvalidArgument, err.Error())
+		return schedulerapi.ReportAnswer{}, status.Error(codes.InvalidArgument, err.Error())
 	}
 	if err := s.authorize(ctx, r.Namespace, r.AppID); err != nil {
-		return schedulerext.ReportAnswer{}, err
+		return schedulerapi.ReportAnswer{}, err
 	}
 	e, err := s.serving(ctx)
 	if err != nil {
-		return schedulerext.ReportAnswer{}, err
+		return schedulerapi.ReportAnswer{}, err
 	}
 	if r.Holds, err = s.permittedHolds(ctx, r); err != nil {
-		return schedulerext.ReportAnswer{}, err
+		return schedulerapi.ReportAnswer{}, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return schedulerext.ReportAnswer{Full: e.space.full(r.Namespace)}, e.setReport(r, e.sweep())
+	return schedulerapi.ReportAnswer{Full: e.space.full(r.Namespace)}, e.setReport(r, e.sweep())
 }
 
 // permittedHolds lets an app wake any app of its namespace, as a call of an activity does. It wakes an app of
 // another namespace only if that has opted in.
-func (s demands) permittedHolds(ctx context.Context, r schedulerext.Report) (holds []schedulerext.HeldWork, _ error) {
+func (s demands) permittedHolds(ctx context.Context, r schedulerapi.Report) (holds []schedulerapi.HeldWork, _ error) {
 	for _, h := range r.Holds {
 		permitted := h.Namespace == r.Namespace
 		if !permitted && s.options.WakesOnCall != nil && s.Watched(h.Namespace, h.AppID) {
@@ -77,7 +77,7 @@ func (s demands) permittedHolds(ctx context.Context, r schedulerext.Report) (hol
 	return holds, nil
 }
 
-func (s demands) List(ctx context.Context, namespace string) ([]schedulerext.AppDemand, error) {
+func (s demands) List(ctx context.Context, namespace string) ([]schedulerapi.AppDemand, error) {
 	e, err := s.serving(ctx)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (s demands) List(ctx context.Context, namespace string) ([]schedulerext.App
 }
 
 // demands returns the apps of a namespace, or of all for "", in order.
-func (e *engine) demands(namespace string) (all []schedulerext.AppDemand) {
+func (e *engine) demands(namespace string) (all []schedulerapi.AppDemand) {
 	e.mu.Lock()
 	now := e.sweep()
 	for key, a := range e.apps {
@@ -97,19 +97,19 @@ func (e *engine) demands(namespace string) (all []schedulerext.AppDemand) {
 		}
 	}
 	e.mu.Unlock()
-	slices.SortFunc(all, func(a, b schedulerext.AppDemand) int {
+	slices.SortFunc(all, func(a, b schedulerapi.AppDemand) int {
 		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.AppID, b.AppID))
 	})
 	return all
 }
 
-func (s demands) Get(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
-	if !schedulerext.IsName(q.Namespace) || !schedulerext.IsName(q.AppID) {
-		return schedulerext.DemandState{}, status.Errorf(codes.InvalidArgument, "namespace and appID must each have 1 to %d bytes", schedulerext.MaxName)
+func (s demands) Get(ctx context.Context, q schedulerapi.DemandQuery) (schedulerapi.DemandState, error) {
+	if !schedulerapi.IsName(q.Namespace) || !schedulerapi.IsName(q.AppID) {
+		return schedulerapi.DemandState{}, status.Errorf(codes.InvalidArgument, "namespace and appID must each have 1 to %d bytes", schedulerapi.MaxName)
 	}
 	e, err := s.serving(ctx)
 	if err != nil {
-		return schedulerext.DemandState{}, err
+		return schedulerapi.DemandState{}, err
 	}
 	defer e.addWaiter(appKey{q.Namespace, q.AppID})()
 	for {
@@ -117,18 +117,18 @@ func (s demands) Get(ctx context.Context, q schedulerext.DemandQuery) (scheduler
 		wakes := e.mustWake(ctx, appKey{q.Namespace, q.AppID})
 		switch {
 		case wakes || d.Active(now.Add(q.WakeBefore)):
-			return schedulerext.DemandState{Work: d.Work(), Active: true}, nil
-		case !q.UntilActive && now.Sub(e.loadedAt) < schedulerext.ReportLifetime:
-			return schedulerext.DemandState{}, errNoReportsYet
+			return schedulerapi.DemandState{Work: d.Work(), Active: true}, nil
+		case !q.UntilActive && now.Sub(e.loadedAt) < schedulerapi.ReportLifetime:
+			return schedulerapi.DemandState{}, errNoReportsYet
 		case !q.UntilActive:
-			return schedulerext.DemandState{}, nil
+			return schedulerapi.DemandState{}, nil
 		}
 		var wake time.Time
 		if !d.NextDue.IsZero() {
 			wake = d.NextDue.Add(-q.WakeBefore)
 		}
 		if err := e.await(ctx, changed, wake); err != nil {
-			return schedulerext.DemandState{}, err
+			return schedulerapi.DemandState{}, err
 		}
 	}
 }
@@ -149,7 +149,7 @@ func (e *engine) addWaiter(key appKey) (remove func()) {
 }
 
 // currentDemand returns the demand of an app that has a waiter. changed is closed by the next app.notify.
-func (e *engine) currentDemand(key appKey) (_ schedulerext.AppDemand, now time.Time, changed <-chan struct{}) {
+func (e *engine) currentDemand(key appKey) (_ schedulerapi.AppDemand, now time.Time, changed <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now = e.sweep()

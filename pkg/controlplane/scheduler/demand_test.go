@@ -18,7 +18,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // settled runs a test on virtual time, with a scheduler that has waited for the first reports.
@@ -27,7 +26,7 @@ func settled(t *testing.T, o scheduler.Options, test func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		o.Clock = clock.RealClock{}
 		w := start(t, newStore(), o)
-		pass(schedulerext.ReportLifetime)
+		pass(schedulerapi.ReportLifetime)
 		test(t, w)
 	})
 }
@@ -38,17 +37,17 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func (w *world) report(r schedulerext.Report) schedulerext.ReportAnswer {
+func (w *world) report(r schedulerapi.Report) schedulerapi.ReportAnswer {
 	w.t.Helper()
 	response, err := w.Demand().Report(w.t.Context(), r)
 	require.NoError(w.t, err)
 	return response
 }
 
-func (w *world) state(appID string) schedulerext.DemandState {
+func (w *world) state(appID string) schedulerapi.DemandState {
 	w.t.Helper()
 	synctest.Wait()
-	state, err := w.Demand().Get(w.t.Context(), schedulerext.DemandQuery{Namespace: "default", AppID: appID})
+	state, err := w.Demand().Get(w.t.Context(), schedulerapi.DemandQuery{Namespace: "default", AppID: appID})
 	require.NoError(w.t, err)
 	return state
 }
@@ -57,7 +56,7 @@ func (w *world) state(appID string) schedulerext.DemandState {
 func (w *world) awaitActive(wakeBefore time.Duration) <-chan time.Duration {
 	took, began := make(chan time.Duration, 1), time.Now()
 	go func() {
-		state, _ := w.Demand().Get(w.t.Context(), schedulerext.DemandQuery{Namespace: "default", AppID: "shop", WakeBefore: wakeBefore, UntilActive: true})
+		state, _ := w.Demand().Get(w.t.Context(), schedulerapi.DemandQuery{Namespace: "default", AppID: "shop", WakeBefore: wakeBefore, UntilActive: true})
 		if state.Active {
 			took <- time.Since(began)
 		}
@@ -66,17 +65,17 @@ func (w *world) awaitActive(wakeBefore time.Duration) <-chan time.Duration {
 	return took
 }
 
-func working(appID, sidecar string, running int, holds ...schedulerext.HeldWork) schedulerext.Report {
-	return schedulerext.Report{Namespace: "default", AppID: appID, Sidecar: sidecar, Running: running, Holds: holds}
+func working(appID, sidecar string, running int, holds ...schedulerapi.HeldWork) schedulerapi.Report {
+	return schedulerapi.Report{Namespace: "default", AppID: appID, Sidecar: sidecar, Running: running, Holds: holds}
 }
 
 func introduced(sidecar string, initial *pb.WatchJobsRequestInitial) *pb.WatchJobsRequestInitial {
-	schedulerext.SetSidecar(initial, sidecar)
+	schedulerapi.SetSidecar(initial, sidecar)
 	return initial
 }
 
-func busy(work int) schedulerext.DemandState {
-	return schedulerext.DemandState{Work: work, Active: true}
+func busy(work int) schedulerapi.DemandState {
+	return schedulerapi.DemandState{Work: work, Active: true}
 }
 
 func TestMetricsOfEachApp(t *testing.T) {
@@ -88,8 +87,8 @@ func TestMetricsOfEachApp(t *testing.T) {
 		w.schedule(schedulerapi.Key{Namespace: "default", AppID: "mail", Name: "a"}, in("1s"))
 		w.schedule(job("later"), in("1h"))
 		later := time.Now().Add(time.Hour)
-		w.report(schedulerext.Report{
-			Namespace: "default", AppID: "web", Sidecar: "one", Queued: 5, Running: 2, Holds: []schedulerext.HeldWork{{Namespace: "default", AppID: "mail", Count: 4}},
+		w.report(schedulerapi.Report{
+			Namespace: "default", AppID: "web", Sidecar: "one", Queued: 5, Running: 2, Holds: []schedulerapi.HeldWork{{Namespace: "default", AppID: "mail", Count: 4}},
 		})
 		pass(time.Second)
 		metrics := gather(t, registry)
@@ -109,7 +108,7 @@ func TestEachKindOfDemandSignalsWithoutDelay(t *testing.T) {
 		"timer":    func(w *world) { w.schedule(timer("default", "a"), in("0s")) },
 		"work":     func(w *world) { w.report(working("shop", "one", 1)) },
 		"hold": func(w *world) {
-			w.report(working("web", "one", 0, schedulerext.HeldWork{Namespace: "default", AppID: "shop", Count: 1}))
+			w.report(working("web", "one", 0, schedulerapi.HeldWork{Namespace: "default", AppID: "shop", Count: 1}))
 		},
 		"sidecar that never reports": func(w *world) { w.connect(shop()) },
 	} {
@@ -155,15 +154,15 @@ func TestRunningWorkIsNeverIdle(t *testing.T) {
 		pass(time.Hour)
 		require.Equal(t, busy(2), w.state("shop"), "a connected sidecar's report is only late")
 		s.close()
-		pass(schedulerext.ReportLifetime / 2)
+		pass(schedulerapi.ReportLifetime / 2)
 		require.Equal(t, busy(2), w.state("shop"), "the sidecar may be replacing its stream")
-		pass(schedulerext.ReportLifetime)
+		pass(schedulerapi.ReportLifetime)
 		require.Zero(t, w.state("shop"))
 
 		w.report(working("shop", "two", 1))
 		require.NoError(t, w.stop())
 		w.run()
-		_, err := w.Demand().Get(t.Context(), schedulerext.DemandQuery{Namespace: "default", AppID: "shop"})
+		_, err := w.Demand().Get(t.Context(), schedulerapi.DemandQuery{Namespace: "default", AppID: "shop"})
 		assertStatus(t, err, codes.Unavailable, "waits for the reports")
 		w.report(working("shop", "two", 1))
 		require.Equal(t, busy(1), w.state("shop"))
@@ -173,7 +172,7 @@ func TestRunningWorkIsNeverIdle(t *testing.T) {
 func TestOnlyAnAppThatOptsInWakesForOtherNamespaces(t *testing.T) {
 	o := scheduler.Options{HasScaler: true, WakesOnCall: func(_ context.Context, _, appID string) (bool, error) { return appID == "bank", nil }}
 	settled(t, o, func(t *testing.T, w *world) {
-		w.report(schedulerext.Report{Namespace: "other", AppID: "web", Sidecar: "one", Holds: []schedulerext.HeldWork{
+		w.report(schedulerapi.Report{Namespace: "other", AppID: "web", Sidecar: "one", Holds: []schedulerapi.HeldWork{
 			{Namespace: "default", AppID: "shop", Count: 1}, {Namespace: "default", AppID: "bank", Count: 2},
 		}})
 		require.Zero(t, w.state("shop"))
@@ -198,11 +197,11 @@ func TestBadReports(t *testing.T) {
 		}
 		return nil
 	}})
-	for want, r := range map[string]schedulerext.Report{
+	for want, r := range map[string]schedulerapi.Report{
 		"not yours":          working("bank", "one", 1),
 		"must each have":     working("shop", "", 1),
 		"queued and running": working("shop", "one", -1),
-		"holds[0]":           working("shop", "one", 1, schedulerext.HeldWork{Count: 1}),
+		"holds[0]":           working("shop", "one", 1, schedulerapi.HeldWork{Count: 1}),
 	} {
 		_, err := w.Demand().Report(t.Context(), r)
 		require.ErrorContains(t, err, want)

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // Register adds the services of a single replica to a gRPC server of the caller. They include those for
@@ -19,13 +18,13 @@ func (s *Scheduler) Register(server grpc.ServiceRegistrar, notes schedulerapi.No
 	schedulerapi.RegisterPermits(server, s.Hold)
 	s.RegisterEntries(server)
 	schedulerapi.RegisterNotes(server, notes, nil, s)
-	schedulerext.RegisterReports(server, s.Demand())
-	schedulerext.RegisterDemand(server, s.Demand())
+	schedulerapi.RegisterReports(server, s.Demand())
+	schedulerapi.RegisterDemand(server, s.Demand())
 }
 
 // Active serves an autoscaler in the same process: it reports whether an app needs a replica now or within
 // wakeBefore. After an error, the autoscaler should leave the app as it is.
 func (s *Scheduler) Active(ctx context.Context, namespace, appID string, wakeBefore time.Duration) (bool, error) {
-	state, err := s.Demand().Get(ctx, schedulerext.DemandQuery{Namespace: namespace, AppID: appID, WakeBefore: wakeBefore})
+	state, err := s.Demand().Get(ctx, schedulerapi.DemandQuery{Namespace: namespace, AppID: appID, WakeBefore: wakeBefore})
 	return state.Active, err
 }

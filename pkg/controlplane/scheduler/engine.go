@@ -16,7 +16,6 @@ import (
 	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/system/semaphores"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
@@ -342,7 +341,7 @@ func (e *engine) advance(job *entry, result schedulerv1.WatchJobsRequestResultSt
 		return
 	}
 	if result != schedulerv1.WatchJobsRequestResultStatus_SUCCESS {
-		f := failure{job: job, definition: d, noHandler: result == schedulerext.NoHandler, route: e.routeOf(job), sent: instantOf(sent)}
+		f := failure{job: job, definition: d, noHandler: result == schedulerapi.NoHandler, route: e.routeOf(job), sent: instantOf(sent)}
 		if more {
 			f.nextFiring = instantOf(next)
 		}

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
@@ -87,7 +86,7 @@ func definitionOf(r schedulerapi.Record) (definition, error) {
 		appID: r.Key.AppID, concurrencyKey: r.ConcurrencyKey, schedule: job.GetSchedule(), collapse: schedulerapi.Collapses(job),
 		retries: schedulerapi.DaprsRetries, retryInterval: schedulerapi.DaprsRetryInterval.Microseconds(),
 	}
-	switch workflow, err := schedulerext.WorkflowOf(job); {
+	switch workflow, err := schedulerapi.WorkflowOf(job); {
 	case err != nil:
 		return definition{}, err
 	case workflow != nil && r.Key.ActorType != "":
@@ -132,7 +131,7 @@ func (e *entry) record() (schedulerapi.Record, error) {
 	if d.collapse {
 		schedulerapi.SetCollapse(job)
 	}
-	schedulerext.SetWorkflow(job, d.workflow)
+	schedulerapi.SetWorkflow(job, d.workflow)
 	if job.GetFailurePolicy().GetPolicy() == nil {
 		job.FailurePolicy = nil // SDKs send an empty policy for none.
 	}

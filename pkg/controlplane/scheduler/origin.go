@@ -47,7 +47,7 @@ func (e *engine) noteImport(ctx context.Context) error {
 	return nil
 }
 
-// origin serves schedulerext.EntriesOrigin. Sidecars keep the response in the actor store, and so notice a loss.
+// origin serves schedulerapi.EntriesOrigin. Sidecars keep the response in the actor store, and so notice a loss.
 func (s *Scheduler) origin(ctx context.Context, call stateapi.OriginCall) (stateapi.Origin, error) {
 	a, err := s.entriesOf(ctx, call.Owner)
 	if err != nil || a.engine.notes == nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -17,7 +16,7 @@ func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 	for _, key := range []schedulerapi.Key{job("report"), reminder("Cart", "1", "r"), reminder("dapr.internal.default.shop.delayed", "1", "r")} {
 		w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{schedulerapi.RestoredNote: schedulerapi.NoteNow()}}})
 		origin := func(used bool) stateapi.Origin {
-			o, err := tryEntries[stateapi.Origin](w, schedulerext.EntriesOrigin, stateapi.OriginCall{Owner: shopWith(""), Used: used})
+			o, err := tryEntries[stateapi.Origin](w, schedulerapi.EntriesOrigin, stateapi.OriginCall{Owner: shopWith(""), Used: used})
 			require.NoError(t, err)
 			return o
 		}
@@ -69,7 +68,7 @@ func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 			var header schedulerapi.ExportHeader
 			require.NoError(t, json.NewDecoder(&file).Decode(&header))
 			call := stateapi.ListCall{Owner: shopWith(""), EntriesQuery: stateapi.EntriesQuery{Export: true}}
-			page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, call)
+			page, err := tryEntries[stateapi.EntriesPage](w, schedulerapi.EntriesList, call)
 			require.NoError(t, err)
 			require.Equal(t, header.SchedulerID, page.SchedulerID)
 			return page.SchedulerID
@@ -83,7 +82,7 @@ func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
 func TestTheOriginSaysThatTheDataMayBeABackupUntilAnImport(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{"last-used-v1": "2020-01-02T03:04:05Z"}}})
 	origin := func() string {
-		o, err := tryEntries[json.RawMessage](w, schedulerext.EntriesOrigin, stateapi.OriginCall{Owner: shopWith("")})
+		o, err := tryEntries[json.RawMessage](w, schedulerapi.EntriesOrigin, stateapi.OriginCall{Owner: shopWith("")})
 		require.NoError(t, err)
 		return string(o)
 	}

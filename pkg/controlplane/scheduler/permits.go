@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // reclaimTime is how long a scheduler that has just begun to serve grants no new permits. They are not stored, so
@@ -92,7 +91,7 @@ func (e *engine) takePermit(ctx context.Context, key string, limit int, try bool
 	}
 	release, until := e.permits.Try(key, limit)
 	if release == nil {
-		return nil, schedulerext.Taken(max(until.Sub(e.clock.Now()), 0))
+		return nil, schedulerapi.Taken(max(until.Sub(e.clock.Now()), 0))
 	}
 	return release, nil
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
@@ -95,7 +94,7 @@ func TestLongKeysOfRatesStayDistinct(t *testing.T) {
 		assert.NoError(t, err)
 
 		_, err = hold(schedulerapi.Permit{Key: long + "a", Limit: 1, Try: true})
-		_, taken := schedulerext.TakenFor(err)
+		_, taken := schedulerapi.TakenFor(err)
 		assert.True(t, taken)
 		granted, _ := hold(schedulerapi.Permit{Key: long + "b", Limit: 1, Try: true})
 		assert.True(t, granted)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 const wakeFor = 5 * time.Minute
@@ -21,7 +20,7 @@ func withNewData(t *testing.T, test func(t *testing.T, w *world, created time.Ti
 	synctest.Test(t, func(t *testing.T) {
 		notes, created := &memoryNotes{values: map[string]string{schedulerapi.RestoredNote: schedulerapi.NoteNow()}}, time.Now()
 		w := start(t, newStore(), scheduler.Options{Clock: clock.RealClock{}, Notes: notes, WakeAfterRestore: wakeFor})
-		pass(schedulerext.ReportLifetime)
+		pass(schedulerapi.ReportLifetime)
 		test(t, w, created)
 	})
 }
@@ -31,7 +30,7 @@ func (w *world) restartAfter(outage time.Duration) {
 	require.NoError(w.t, w.stop())
 	pass(outage)
 	w.run()
-	pass(schedulerext.ReportLifetime)
+	pass(schedulerapi.ReportLifetime)
 }
 
 // activeFor polls as an autoscaler does, calls each after each poll, and returns when the app shop is idle.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // longestPause is that of the default backoff, with its jitter.
@@ -29,7 +28,7 @@ func (s *sidecar) failFor(d time.Duration) (attempts int) {
 }
 
 func (s *sidecar) lackHandler(firing *pb.WatchJobsResponse) {
-	r := &pb.WatchJobsRequestResult{Id: firing.GetId(), Status: schedulerext.NoHandler}
+	r := &pb.WatchJobsRequestResult{Id: firing.GetId(), Status: schedulerapi.NoHandler}
 	s.tell(&pb.WatchJobsRequest{WatchJobRequestType: &pb.WatchJobsRequest_Result{Result: r}})
 }
 

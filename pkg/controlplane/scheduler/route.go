@@ -8,7 +8,6 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
@@ -53,7 +52,7 @@ func (m *member) hasRoom() bool { return m.bytes < maxUnansweredBytes && !m.stre
 type stream struct {
 	app        *app
 	sidecar    string // its name in reports, or empty if it sends none
-	crons      schedulerext.Crons
+	crons      schedulerapi.Crons
 	members    []*member
 	unanswered map[uint64]*firing
 	unsent     []*firing
@@ -265,7 +264,7 @@ func (f *firing) putBack() *route {
 }
 
 // join opens a stream for routes, which are given by their keys, with the stream's limits for each.
-func (e *engine) join(of appKey, sidecar string, crons schedulerext.Crons, routes map[string]map[string]int) *stream {
+func (e *engine) join(of appKey, sidecar string, crons schedulerapi.Crons, routes map[string]map[string]int) *stream {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := &stream{app: e.app(of), sidecar: sidecar, crons: crons, unanswered: map[uint64]*firing{}, hasUnsent: make(chan struct{}, 1)}

@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 var _ schedulerv1.SchedulerServer = (*Scheduler)(nil)
@@ -45,7 +44,7 @@ func (e *engine) create(ctx context.Context, key schedulerapi.Key, req *schedule
 		return status.Error(codes.InvalidArgument, "ttl: only a job with a schedule can expire; leave it out")
 	}
 	overwrite := req.GetOverwrite() || e.isOutdatedCron(job.key)
-	w := &write{key: job.key, job: job, overwrite: overwrite, optional: schedulerext.Optional(req)}
+	w := &write{key: job.key, job: job, overwrite: overwrite, optional: schedulerapi.Optional(req)}
 	if w.overwrite && key.ActorType == "" {
 		w.repeats = e.repeatedBy(job)
 	}
@@ -72,7 +71,7 @@ func (s *Scheduler) GetJob(ctx context.Context, req *schedulerv1.GetJobRequest) 
 		return nil, err
 	}
 	response := &schedulerv1.GetJobResponse{Job: r.Job}
-	schedulerext.SetStamp(response, stamp)
+	schedulerapi.SetStamp(response, stamp)
 	return response, nil
 }
 
@@ -85,11 +84,11 @@ func (e *engine) record(key schedulerapi.Key) (r schedulerapi.Record, stamp uint
 		return r, 0, status.Errorf(codes.NotFound, "job not found: %s", key.Name)
 	}
 	r, err = job.record()
-	return r, schedulerext.NewStamp(job.encoded), err
+	return r, schedulerapi.NewStamp(job.encoded), err
 }
 
 // DeleteJob succeeds also if the job does not exist. A firing that a sidecar has already is not canceled:
-// see schedulerext.StampOf.
+// see schedulerapi.StampOf.
 func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobRequest) (*schedulerv1.DeleteJobResponse, error) {
 	e, key, err := s.admit(ctx, req.GetName(), req.GetMetadata())
 	if err != nil {
@@ -123,7 +122,7 @@ func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsReque
 	if err := s.guardAll(ctx, e, key, prefixOf(key)); err != nil {
 		return nil, err
 	}
-	if limit := schedulerext.Brief(req); limit > 0 && key.ActorType != "" {
+	if limit := schedulerapi.Brief(req); limit > 0 && key.ActorType != "" {
 		return e.briefList(prefixOf(key), min(limit, schedulerapi.MaxPageJobs)), nil
 	}
 	response, size := &schedulerv1.ListJobsResponse{}, 0
@@ -211,7 +210,7 @@ func (s *Scheduler) admit(ctx context.Context, name string, metadata *schedulerv
 		return nil, key, err
 	}
 	_, isJob := metadata.GetTarget().GetType().(*schedulerv1.JobTargetMetadata_Job)
-	if !isJob && key.ActorType == "" && !schedulerext.HasWorkflow(metadata.GetTarget()) {
+	if !isJob && key.ActorType == "" && !schedulerapi.HasWorkflow(metadata.GetTarget()) {
 		return nil, key, status.Error(codes.InvalidArgument, "the target in the metadata must be a job, or an actor with a type")
 	}
 	e, err := s.serving(ctx)

@@ -157,7 +157,7 @@ func (e *engine) limitOf(job *entry, size int64) int64 {
 	return size // The sidecar deletes the previous timer or recovery reminder afterwards.
 }
 
-// full returns the value of schedulerext.ReportAnswer.Full for a namespace. Unlike the other methods, it takes the
+// full returns the value of schedulerapi.ReportAnswer.Full for a namespace. Unlike the other methods, it takes the
 // unescaped name.
 func (s *space) full(namespace string) string {
 	namespace = schedulerapi.Escape(namespace)

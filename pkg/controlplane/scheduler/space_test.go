@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 func jobIn(namespace, name string) schedulerapi.Key {
@@ -38,7 +37,7 @@ func (w *world) fill(key func(namespace, name string) schedulerapi.Key, namespac
 }
 
 func (w *world) whyFull(namespace string) string {
-	return w.report(schedulerext.Report{Namespace: namespace, AppID: "shop", Sidecar: "one"}).Full
+	return w.report(schedulerapi.Report{Namespace: namespace, AppID: "shop", Sidecar: "one"}).Full
 }
 
 func TestAFullNamespaceLeavesRoomForOthersAndForItsWorkflows(t *testing.T) {
@@ -215,7 +214,7 @@ func TestOptionalJobsLeaveHalfOfTheQuota(t *testing.T) {
 	for ; ; accepted++ {
 		key := jobIn("shop", fmt.Sprint(accepted))
 		req := &pb.ScheduleJobRequest{Name: key.Name, Metadata: key.Metadata(), Job: withData(10_000)}
-		schedulerext.SetOptional(req)
+		schedulerapi.SetOptional(req)
 		if _, err := w.ScheduleJob(t.Context(), req); err != nil {
 			assertStatus(t, err, codes.ResourceExhausted, "has used half of its quota")
 			break

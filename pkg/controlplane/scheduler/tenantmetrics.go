@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Clients choose the names, so only the apps with the most work and the largest namespaces have series.
@@ -60,7 +60,7 @@ func (t tenants) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	apps := e.demands("")
-	slices.SortStableFunc(apps, func(a, b schedulerext.AppDemand) int { return cmp.Compare(b.Work(), a.Work()) })
+	slices.SortStableFunc(apps, func(a, b schedulerapi.AppDemand) int { return cmp.Compare(b.Work(), a.Work()) })
 	for _, a := range apps[:min(len(apps), maxAppSeries)] {
 		set(t.waiting, int64(a.Waiting), a.Namespace, a.AppID)
 		set(t.queued, int64(a.Queued), a.Namespace, a.AppID)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -24,12 +23,12 @@ const maxStoreName = 64
 // RegisterEntries adds the service through which an app's sidecars export and import its jobs and reminders.
 // Options.Authorize and Options.GuardReminders apply to it.
 func (s *Scheduler) RegisterEntries(server grpc.ServiceRegistrar) {
-	schedulerext.Register(server,
-		schedulerext.Unary(schedulerext.EntriesList, s.listEntries),
-		schedulerext.Unary(schedulerext.EntriesPut, s.putEntries),
-		schedulerext.Unary(schedulerext.EntriesDelete, s.deleteEntries),
-		schedulerext.Unary(schedulerext.EntriesBind, s.bindStore),
-		schedulerext.Unary(schedulerext.EntriesOrigin, s.origin),
+	schedulerapi.Register(server,
+		schedulerapi.Unary(schedulerapi.EntriesList, s.listEntries),
+		schedulerapi.Unary(schedulerapi.EntriesPut, s.putEntries),
+		schedulerapi.Unary(schedulerapi.EntriesDelete, s.deleteEntries),
+		schedulerapi.Unary(schedulerapi.EntriesBind, s.bindStore),
+		schedulerapi.Unary(schedulerapi.EntriesOrigin, s.origin),
 	)
 }
 
@@ -67,7 +66,7 @@ const neutralDelayed = reservedactor.Prefix + reservedactor.Delayed
 func (a appEntries) ownerOf(routeKey string) typeOwner {
 	t := typeOwner{neutral: partsOf(routeKey).ActorType}
 	if a.Scoped {
-		t.neutral, t.scope = schedulerext.CutScope(t.neutral)
+		t.neutral, t.scope = schedulerapi.CutScope(t.neutral)
 	}
 	if appID, kind, ok := reservedactor.Split(a.Namespace, t.neutral); ok {
 		t.appID = appID
@@ -183,7 +182,7 @@ func (a appEntries) bind(key schedulerapi.Key) (schedulerapi.Key, error) {
 		key.ActorType = reservedactor.Type(a.Namespace, a.AppID, kind)
 	}
 	if hasScope {
-		key.ActorType = schedulerext.AddScope(key.ActorType, a.Scope)
+		key.ActorType = schedulerapi.AddScope(key.ActorType, a.Scope)
 	}
 	if reservedactor.IsForeign(a.Namespace, a.AppID, key.ActorType) {
 		return key, errors.New("the scope turns the actor type into one of another app")

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -41,25 +40,25 @@ func (c *directConn) Invoke(ctx context.Context, method string, message, respons
 	return nil
 }
 
-func tryEntries[Response any](w *world, m schedulerext.Method, req any) (Response, error) {
+func tryEntries[Response any](w *world, m schedulerapi.Method, req any) (Response, error) {
 	var conn directConn
 	w.RegisterEntries(&conn)
-	return schedulerext.Call[Response](w.t.Context(), &conn, m, req)
+	return schedulerapi.Call[Response](w.t.Context(), &conn, m, req)
 }
 
 func shopWith(storeID string) stateapi.Owner {
-	return stateapi.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: "default", AppID: "shop"}, StoreID: storeID}
+	return stateapi.Owner{ScopedApp: schedulerapi.ScopedApp{Namespace: "default", AppID: "shop"}, StoreID: storeID}
 }
 
 func scopedShop(storeID string) stateapi.Owner {
 	o := shopWith(storeID)
-	o.Scoped, o.Scope = true, schedulerext.StoreScope(storeID)
+	o.Scoped, o.Scope = true, schedulerapi.StoreScope(storeID)
 	return o
 }
 
 func (w *world) export(o stateapi.Owner) (entries []stateapi.Entry, warnings string) {
 	for call := (stateapi.ListCall{Owner: o}); ; {
-		page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, call)
+		page, err := tryEntries[stateapi.EntriesPage](w, schedulerapi.EntriesList, call)
 		require.NoError(w.t, err)
 		require.LessOrEqual(w.t, len(page.Entries), stateapi.MaxEntries)
 		entries = append(entries, page.Entries...)
@@ -75,13 +74,13 @@ func putOf(o stateapi.Owner, entries ...stateapi.Entry) stateapi.PutCall {
 }
 
 func (w *world) put(call stateapi.PutCall) stateapi.EntriesResult {
-	result, err := tryEntries[stateapi.EntriesResult](w, schedulerext.EntriesPut, call)
+	result, err := tryEntries[stateapi.EntriesResult](w, schedulerapi.EntriesPut, call)
 	require.NoError(w.t, err)
 	return result
 }
 
 func (w *world) switched(call stateapi.BindCall) bool {
-	binding, err := tryEntries[stateapi.Binding](w, schedulerext.EntriesBind, call)
+	binding, err := tryEntries[stateapi.Binding](w, schedulerapi.EntriesBind, call)
 	require.NoError(w.t, err)
 	return binding.Switched
 }
@@ -120,7 +119,7 @@ func TestAnExportHasTheEntriesOfOneAppAndStore(t *testing.T) {
 
 func TestAnExportLearnsWhetherTheRemindersBelongToAnotherStore(t *testing.T) {
 	unknown := func(w *world, o stateapi.Owner) bool {
-		page, err := tryEntries[stateapi.EntriesPage](w, schedulerext.EntriesList, stateapi.ListCall{Owner: o})
+		page, err := tryEntries[stateapi.EntriesPage](w, schedulerapi.EntriesList, stateapi.ListCall{Owner: o})
 		require.NoError(t, err)
 		return page.UnknownStore
 	}
@@ -147,7 +146,7 @@ func TestAnImportKeepsProgressAndCanBeRepeated(t *testing.T) {
 		Key: schedulerapi.Key{Name: "report"}, Begin: epoch.Add(-2 * time.Hour), Expiration: epoch.Add(9 * time.Hour), Count: 2, Next: epoch.Add(time.Minute),
 		Job: &pb.Job{Schedule: new("@every 1h"), Repeats: new(uint32(5)), FailurePolicy: constant(time.Minute, nil)},
 	}
-	schedulerext.SetWorkflow(entry.Job, "1 skip order")
+	schedulerapi.SetWorkflow(entry.Job, "1 skip order")
 	check := putOf(shopWith(""), entry)
 	check.CompareOnly = true
 	require.Equal(t, stateapi.EntriesResult{Missing: []string{`job "report"`}}, w.put(check))
@@ -179,7 +178,7 @@ func TestAnAppImportsOnlyItsOwnEntries(t *testing.T) {
 	foreign, renamed := shopWith(""), shopWith("")
 	foreign.Namespace = "bank"
 	renamed.Scope = "ping"
-	for _, m := range []schedulerext.Method{schedulerext.EntriesList, schedulerext.EntriesPut, schedulerext.EntriesDelete, schedulerext.EntriesBind, schedulerext.EntriesOrigin} {
+	for _, m := range []schedulerapi.Method{schedulerapi.EntriesList, schedulerapi.EntriesPut, schedulerapi.EntriesDelete, schedulerapi.EntriesBind, schedulerapi.EntriesOrigin} {
 		_, err := tryEntries[any](w, m, foreign)
 		assertStatus(t, err, codes.PermissionDenied, "another certificate")
 	}
@@ -190,7 +189,7 @@ func TestAnAppImportsOnlyItsOwnEntries(t *testing.T) {
 		`job "a/b": the name`:           putOf(shopWith(""), entry(job("valid")), entry(job("a/b"))),
 	} {
 		call.Overwrite = true
-		_, err := tryEntries[any](w, schedulerext.EntriesPut, call)
+		_, err := tryEntries[any](w, schedulerapi.EntriesPut, call)
 		require.ErrorContains(t, err, text)
 	}
 	require.Len(t, w.keys(), 1)

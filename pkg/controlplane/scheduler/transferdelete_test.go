@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -19,7 +18,7 @@ func TestAnImportDeletesOnlyTheEntriesOfItsApp(t *testing.T) {
 	}
 	w.schedule(job("kept"), in("1h"))
 	owner := shopWith("aaaaaaaa")
-	_, err := tryEntries[struct{}](w, schedulerext.EntriesDelete, stateapi.DeleteCall{Owner: owner, Keys: doomed})
+	_, err := tryEntries[struct{}](w, schedulerapi.EntriesDelete, stateapi.DeleteCall{Owner: owner, Keys: doomed})
 	require.NoError(t, err)
 	own, _ := w.export(owner)
 	require.Len(t, own, 1)

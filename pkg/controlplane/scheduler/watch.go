@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // maxActorTypes limits the actor types of a stream, and its concurrency limits.
@@ -76,7 +75,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 	if err != nil {
 		return err
 	}
-	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, schedulerext.SidecarOf(initial), schedulerext.CronsOf(initial), routes)
+	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, schedulerapi.SidecarOf(initial), schedulerapi.CronsOf(initial), routes)
 	defer e.leave(stream)
 	go func() { ended <- e.send(stream, call) }()
 	for {
@@ -117,10 +116,10 @@ func (e *engine) send(s *stream, call schedulerv1.Scheduler_WatchJobsServer) err
 			continue
 		}
 		firing := &schedulerv1.WatchJobsResponse{Id: id, Name: r.Key.Name, Data: r.Job.GetData(), Metadata: metadataOf(r)}
-		schedulerext.SetStamp(firing, schedulerext.NewStamp(job.encoded))
+		schedulerapi.SetStamp(firing, schedulerapi.NewStamp(job.encoded))
 		if workflow := job.definition().workflow; workflow != "" || isCron(job.key) {
-			schedulerext.SetWorkflow(firing, workflow)
-			schedulerext.SetPlanned(firing, job.planned.time())
+			schedulerapi.SetWorkflow(firing, workflow)
+			schedulerapi.SetPlanned(firing, job.planned.time())
 		}
 		if err := call.Send(firing); err != nil {
 			return err
@@ -141,7 +140,7 @@ func routesOf(initial *schedulerv1.WatchJobsRequestInitial) (map[string]map[stri
 	if accepts(schedulerv1.JobTargetType_JOB_TARGET_TYPE_JOB) {
 		routes[schedulerapi.Prefix(schedulerapi.Job, namespace, appID)] = nil
 	}
-	if slices.Contains(initial.GetAcceptJobTypes(), schedulerext.WorkflowJobs) {
+	if slices.Contains(initial.GetAcceptJobTypes(), schedulerapi.WorkflowJobs) {
 		routes[schedulerapi.Prefix(schedulerapi.Job, namespace, appID)+workflowRoute] = nil
 	}
 	if !accepts(schedulerv1.JobTargetType_JOB_TARGET_TYPE_ACTOR_REMINDER) {

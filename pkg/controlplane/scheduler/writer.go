@@ -36,7 +36,7 @@ type write struct {
 	unhurried bool
 	// imported frees the write from the quota of its namespace, because a backup must fit again.
 	imported bool
-	// optional limits the write to half of that quota. See schedulerext.SetOptional.
+	// optional limits the write to half of that quota. See schedulerapi.SetOptional.
 	optional bool
 
 	reserved int64 // bytes

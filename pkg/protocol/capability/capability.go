@@ -58,17 +58,17 @@ var (
 	Upgrades = Call{Origin{sidecar, release2}, []codes.Code{codes.Unimplemented, codes.Unknown}}
 	// HostWatch is WatchHosts. A scheduler without an address to announce lacks it too.
 	HostWatch = Call{Origin{scheduler, release2}, unimplemented}
-	// JobAdmin is schedulerext.AdminService.
+	// JobAdmin is schedulerapi.AdminService.
 	JobAdmin = Call{Origin{scheduler, release2}, unimplemented}
-	// Permits is schedulerext.PermitsService.
+	// Permits is schedulerapi.PermitsService.
 	Permits = Call{Origin{scheduler, release2}, unimplemented}
-	// Recovery is schedulerext.RecoveryService and ReplicaService.
+	// Recovery is schedulerapi.RecoveryService and ReplicaService.
 	Recovery = Call{Origin{scheduler, release3}, unimplemented}
-	// Demand is schedulerext.DemandService and ReportsService.
+	// Demand is schedulerapi.DemandService and ReportsService.
 	Demand = Call{Origin{scheduler, release4}, unimplemented}
-	// Wakeup is schedulerext.WakeupService. The local service lacks it too.
+	// Wakeup is schedulerapi.WakeupService. The local service lacks it too.
 	Wakeup = Call{Origin{scheduler, release4}, unimplemented}
-	// Entries is schedulerext.EntriesService.
+	// Entries is schedulerapi.EntriesService.
 	Entries = Call{Origin{scheduler, release7}, unimplemented}
 	// DeliveryKeys starts a workflow, or raises an event at it, once for each delivery key.
 	DeliveryKeys = Call{Origin{sidecar, release4}, unimplemented}
@@ -83,7 +83,7 @@ var (
 	DirectActors = Metadata{Origin{sidecar, release2}, DirectActorsKey}
 	// LeaderOnly follows the scheduler's leader, so WatchHosts names no other replica.
 	LeaderOnly = Metadata{Origin{sidecar, release2}, LeaderOnlyKey}
-	// TakesBack knows the result schedulerext.GivenBack.
+	// TakesBack knows the result schedulerapi.GivenBack.
 	TakesBack = Metadata{Origin{scheduler, release2}, TakesBackKey}
 	// Leases is the protocol of package placementapi. Sidecars offer it too.
 	Leases = Metadata{Origin{placement, release2}, leasesKey}

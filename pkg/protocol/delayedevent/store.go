@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
@@ -152,7 +151,7 @@ type listed struct {
 }
 
 // count includes the reminders that were omitted in favor of this one.
-func (l listed) count() int64 { return 1 + int64(schedulerext.Omitted(l.NamedJob)) }
+func (l listed) count() int64 { return 1 + int64(schedulerapi.Omitted(l.NamedJob)) }
 
 func count(jobs []listed) (n int64) {
 	for _, job := range jobs {
@@ -164,7 +163,7 @@ func count(jobs []listed) (n int64) {
 // list returns at least the first limit reminders of an actor, or of each for "", sorted by their time.
 func (s Store) list(ctx context.Context, id string, limit int) ([]listed, error) {
 	req := &schedulerv1.ListJobsRequest{Metadata: s.actor(id)}
-	schedulerext.SetBrief(req, limit)
+	schedulerapi.SetBrief(req, limit)
 	named, err := s.Scheduler.List(ctx, req)
 	jobs := make([]listed, len(named))
 	for i, job := range named {

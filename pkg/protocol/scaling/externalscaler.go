@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -35,8 +35,8 @@ const (
 	retryAfter = 250 * time.Millisecond
 )
 
-// A Source responds as schedulerext.GetDemand does. A server calls it concurrently.
-type Source func(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error)
+// A Source responds as schedulerapi.GetDemand does. A server calls it concurrently.
+type Source func(ctx context.Context, q schedulerapi.DemandQuery) (schedulerapi.DemandState, error)
 
 type scaler struct {
 	source  Source
@@ -108,10 +108,10 @@ func (s *scaler) isActive(ctx context.Context, ref *ScaledObjectRef) (*IsActiveR
 	return &IsActiveResponse{Result: state.Active}, err
 }
 
-func (s *scaler) ask(ctx context.Context, ref *ScaledObjectRef) (schedulerext.DemandState, error) {
+func (s *scaler) ask(ctx context.Context, ref *ScaledObjectRef) (schedulerapi.DemandState, error) {
 	t, err := triggerOf(ref)
 	if err != nil {
-		return schedulerext.DemandState{}, err
+		return schedulerapi.DemandState{}, err
 	}
 	return s.source(ctx, t.DemandQuery)
 }
@@ -148,7 +148,7 @@ func (s *scaler) streamIsActive(_ any, call grpc.ServerStream) error {
 // KEDA writes the ScaledObject's status for each signal, and queues what exceeds its limit of API requests. So only a
 // signal that may have to wake the app is always sent, and KEDA's polls keep a busy app awake. The other signals share
 // a budget. They help if the cooldown is short, or if KEDA has dropped a signal while it set the ScaledObject up.
-func (s *scaler) signal(ctx context.Context, call grpc.ServerStream, q schedulerext.DemandQuery) error {
+func (s *scaler) signal(ctx context.Context, call grpc.ServerStream, q schedulerapi.DemandQuery) error {
 	var signaled time.Time
 	for wasActive := false; ctx.Err() == nil; {
 		state, err := s.source(ctx, q)

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -38,11 +38,11 @@ func trigger(appID, key, value string) *scaling.ScaledObjectRef {
 }
 
 func TestPolling(t *testing.T) {
-	states := map[schedulerext.DemandQuery]schedulerext.DemandState{
+	states := map[schedulerapi.DemandQuery]schedulerapi.DemandState{
 		{Namespace: "sales", AppID: "busy", WakeBefore: 30 * time.Second}: {Work: 25, Active: true},
 		{Namespace: "sales", AppID: "due", WakeBefore: time.Hour}:         {Active: true},
 	}
-	client := serve(t, func(_ context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
+	client := serve(t, func(_ context.Context, q schedulerapi.DemandQuery) (schedulerapi.DemandState, error) {
 		return states[q], nil
 	}, nil)
 	for _, tt := range []struct {
@@ -79,14 +79,14 @@ func TestPolling(t *testing.T) {
 func TestAStreamOutlastsALeaderAndEndsWithoutAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, stopped := time.Now(), make(chan struct{})
-		client := serve(t, func(_ context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
+		client := serve(t, func(_ context.Context, q schedulerapi.DemandQuery) (schedulerapi.DemandState, error) {
 			if time.Since(began) < 5*time.Second {
-				return schedulerext.DemandState{}, status.Error(codes.Unavailable, "no leader")
+				return schedulerapi.DemandState{}, status.Error(codes.Unavailable, "no leader")
 			}
 			if q.UntilActive {
 				time.Sleep(time.Until(began.Add(time.Minute)))
 			}
-			return schedulerext.DemandState{Active: time.Since(began) >= time.Minute}, nil
+			return schedulerapi.DemandState{Active: time.Since(began) >= time.Minute}, nil
 		}, stopped)
 		_, err := client.IsActive(t.Context(), trigger("shop", "", ""))
 		require.Equal(t, codes.Unavailable, status.Code(err), "an unknown demand is not idle")
@@ -117,7 +117,7 @@ func TestBusyAppsLeaveKEDARoomToWakeAnother(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			due := time.Now().Add(period)
-			client := serve(t, func(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
+			client := serve(t, func(ctx context.Context, q schedulerapi.DemandQuery) (schedulerapi.DemandState, error) {
 				idle := tt.idleBetween
 				if q.AppID == "sleeper" {
 					idle = time.Until(due)
@@ -125,7 +125,7 @@ func TestBusyAppsLeaveKEDARoomToWakeAnother(t *testing.T) {
 				if q.UntilActive {
 					backoff.Sleep(ctx, idle)
 				}
-				return schedulerext.DemandState{Active: q.UntilActive || idle <= 0}, nil
+				return schedulerapi.DemandState{Active: q.UntilActive || idle <= 0}, nil
 			}, nil)
 			var signals atomic.Int64
 			for range apps {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security/appid"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
@@ -22,7 +22,7 @@ const (
 
 // A trigger is what a ScaledObject asks for.
 type trigger struct {
-	schedulerext.DemandQuery
+	schedulerapi.DemandQuery
 	targetWork int64
 }
 
@@ -33,11 +33,11 @@ func triggerOf(ref *ScaledObjectRef) (trigger, error) {
 	}
 	metadata := ref.GetScalerMetadata()
 	id := metadata["appID"]
-	if !schedulerext.IsName(ref.GetNamespace()) {
-		return refuse("the namespace of the ScaledObject must have 1 to %d bytes", schedulerext.MaxName)
+	if !schedulerapi.IsName(ref.GetNamespace()) {
+		return refuse("the namespace of the ScaledObject must have 1 to %d bytes", schedulerapi.MaxName)
 	}
-	if !schedulerext.IsName(id) {
-		return refuse("the trigger's metadata needs appID, with 1 to %d bytes: set it to the pod's dapr.io/app-id", schedulerext.MaxName)
+	if !schedulerapi.IsName(id) {
+		return refuse("the trigger's metadata needs appID, with 1 to %d bytes: set it to the pod's dapr.io/app-id", schedulerapi.MaxName)
 	}
 	if err := appid.Check(id); err != nil {
 		return refuse("the trigger's appID %q %v", id, err)
@@ -50,5 +50,5 @@ func triggerOf(ref *ScaledObjectRef) (trigger, error) {
 	if err != nil || wakeBefore < 0 || wakeBefore > maxWakeBefore {
 		return refuse("the trigger's wakeBefore is %.40q: use a duration from 0s to 24h, such as %s", metadata["wakeBefore"], defaultWakeBefore)
 	}
-	return trigger{schedulerext.DemandQuery{Namespace: ref.GetNamespace(), AppID: id, WakeBefore: wakeBefore}, targetWork}, nil
+	return trigger{schedulerapi.DemandQuery{Namespace: ref.GetNamespace(), AppID: id, WakeBefore: wakeBefore}, targetWork}, nil
 }

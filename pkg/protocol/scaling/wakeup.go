@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // This file tells a caller whether an app without replicas starts when it is called.
@@ -27,12 +26,12 @@ const (
 	maxNote = 256 << 10
 )
 
-// RegisterWakeup offers schedulerext.WakeupService. authorize says whether the caller may act as an app. watched says
+// RegisterWakeup offers schedulerapi.WakeupService. authorize says whether the caller may act as an app. watched says
 // whether an autoscaler follows an app's demand, and must not block. No other app wakes, so the calls of a deleted app
 // fail at once, although its note stays.
 func RegisterWakeup(server grpc.ServiceRegistrar, notes schedulerapi.Notes, authorize func(ctx context.Context, namespace, appID string) error, watched func(namespace, appID string) bool) {
 	h := &handlers{notes: notes, authorize: authorize, watched: watched}
-	schedulerext.Register(server, schedulerext.Unary(schedulerext.WakeupAnnounce, h.announce), schedulerext.Unary(schedulerext.WakeupFind, h.find))
+	schedulerapi.Register(server, schedulerapi.Unary(schedulerapi.WakeupAnnounce, h.announce), schedulerapi.Unary(schedulerapi.WakeupFind, h.find))
 }
 
 type handlers struct {
@@ -66,7 +65,7 @@ func read(ctx context.Context, notes schedulerapi.Notes, namespace string) (note
 }
 
 // admit returns an error unless the caller may act as the app.
-func (h *handlers) admit(ctx context.Context, app schedulerext.App) error {
+func (h *handlers) admit(ctx context.Context, app schedulerapi.App) error {
 	if err := (schedulerapi.Key{Namespace: app.Namespace, AppID: app.AppID, Name: noteName}).Validate(); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -76,7 +75,7 @@ func (h *handlers) admit(ctx context.Context, app schedulerext.App) error {
 	return nil
 }
 
-func (h *handlers) announce(ctx context.Context, a schedulerext.Announcement) (none struct{}, _ error) {
+func (h *handlers) announce(ctx context.Context, a schedulerapi.Announcement) (none struct{}, _ error) {
 	if err := h.admit(ctx, a.App); err != nil {
 		return none, err
 	}
@@ -100,7 +99,7 @@ func (h *handlers) announce(ctx context.Context, a schedulerext.Announcement) (n
 }
 
 // write stores the note of an app's namespace. If it is too large, the other apps that no autoscaler follows make room.
-func (h *handlers) write(ctx context.Context, app schedulerext.App, apps note) error {
+func (h *handlers) write(ctx context.Context, app schedulerapi.App, apps note) error {
 	text, _ := json.Marshal(apps) // strings never fail
 	if len(text) > maxNote {
 		maps.DeleteFunc(apps, func(id string, _ []string) bool { return id != app.AppID && !h.watched(app.Namespace, id) })
@@ -116,7 +115,7 @@ func (h *handlers) write(ctx context.Context, app schedulerext.App, apps note) e
 	return nil
 }
 
-func (h *handlers) find(ctx context.Context, q schedulerext.WakeQuery) (string, error) {
+func (h *handlers) find(ctx context.Context, q schedulerapi.WakeQuery) (string, error) {
 	if err := h.admit(ctx, q.Caller); err != nil {
 		return "", err
 	}

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 type notes struct{ sync.Map }
@@ -46,29 +46,29 @@ func TestOnlyAnAppThatHasOptedInAndIsWatchedWakes(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 
-	app := func(id string) schedulerext.App { return schedulerext.App{Namespace: "shop", AppID: id} }
+	app := func(id string) schedulerapi.App { return schedulerapi.App{Namespace: "shop", AppID: id} }
 	announce := func(id string, onCall bool, types ...string) error {
-		return schedulerext.Announce(t.Context(), conn, schedulerext.Announcement{App: app(id), OnCall: onCall, ActorTypes: types})
+		return schedulerapi.Announce(t.Context(), conn, schedulerapi.Announcement{App: app(id), OnCall: onCall, ActorTypes: types})
 	}
-	find := func(namespace string, target schedulerext.WakeTarget) string {
-		id, err := schedulerext.FindWakeup(t.Context(), conn, schedulerext.App{Namespace: namespace, AppID: "web"}, target)
+	find := func(namespace string, target schedulerapi.WakeTarget) string {
+		id, err := schedulerapi.FindWakeup(t.Context(), conn, schedulerapi.App{Namespace: namespace, AppID: "web"}, target)
 		require.NoError(t, err)
 		return id
 	}
-	cart := schedulerext.WakeTarget{App: app(""), ActorType: "cart"}
+	cart := schedulerapi.WakeTarget{App: app(""), ActorType: "cart"}
 
 	require.NoError(t, announce("deleted", true, "cart"))
 	require.NoError(t, announce("plain", false))
 	require.Empty(t, find("shop", cart))
-	require.Empty(t, find("shop", schedulerext.WakeTarget{App: app("deleted")}))
-	require.Empty(t, find("shop", schedulerext.WakeTarget{App: app("deleted"), Workflows: true}))
-	require.Empty(t, find("shop", schedulerext.WakeTarget{App: app("plain")}))
-	require.Equal(t, "plain", find("shop", schedulerext.WakeTarget{App: app("plain"), Workflows: true}))
+	require.Empty(t, find("shop", schedulerapi.WakeTarget{App: app("deleted")}))
+	require.Empty(t, find("shop", schedulerapi.WakeTarget{App: app("deleted"), Workflows: true}))
+	require.Empty(t, find("shop", schedulerapi.WakeTarget{App: app("plain")}))
+	require.Equal(t, "plain", find("shop", schedulerapi.WakeTarget{App: app("plain"), Workflows: true}))
 
 	require.NoError(t, announce("orders", true, "cart"))
 	require.NoError(t, announce("orders", true), "a sidecar that starts keeps the types")
 	require.Equal(t, "orders", find("shop", cart))
-	require.Equal(t, "orders", find("other", schedulerext.WakeTarget{App: app("orders")}))
+	require.Equal(t, "orders", find("other", schedulerapi.WakeTarget{App: app("orders")}))
 	require.Empty(t, find("other", cart), "actors take no calls of other namespaces")
 	note, _ := stored.Load("app||shop||wake-on-call-v1")
 	require.JSONEq(t, `{"deleted":["cart"],"orders":["cart"]}`, note.(string), "later releases must read this format")
@@ -82,5 +82,5 @@ func TestOnlyAnAppThatHasOptedInAndIsWatchedWakes(t *testing.T) {
 
 	require.NoError(t, announce("orders", false))
 	require.Empty(t, find("shop", cart))
-	require.Empty(t, find("shop", schedulerext.WakeTarget{App: app("orders")}))
+	require.Empty(t, find("shop", schedulerapi.WakeTarget{App: app("orders")}))
 }

@@ -9,8 +9,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // This file is how sidecars and operators recover after the scheduler has lost data.
@@ -68,10 +66,10 @@ type NotesObserver interface {
 	Recovered(ctx context.Context, namespace, appID string, until time.Time)
 }
 
-// RegisterNotes offers schedulerext.RecoveryService. authorize says whether the caller may act as an app; it may be nil.
+// RegisterNotes offers RecoveryService. authorize says whether the caller may act as an app; it may be nil.
 func RegisterNotes(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx context.Context, namespace, appID string) error, o NotesObserver) {
 	s := handlers{notes, authorize, o}
-	schedulerext.Register(server, schedulerext.Unary(schedulerext.RecoveryCheck, s.check), schedulerext.Unary(schedulerext.RecoveryDone, s.done))
+	Register(server, Unary(RecoveryCheck, s.check), Unary(RecoveryDone, s.done))
 }
 
 type handlers struct {
@@ -90,7 +88,7 @@ type appNote struct {
 }
 
 // read returns the note about an app and its key, if the caller may act as the app.
-func (h handlers) read(ctx context.Context, app schedulerext.ScopedApp) (note appNote, _ string, _ error) {
+func (h handlers) read(ctx context.Context, app ScopedApp) (note appNote, _ string, _ error) {
 	key := Key{Namespace: app.Namespace, AppID: app.AppID, Name: "recovered-v1"}
 	if err := key.Validate(); err != nil {
 		return note, "", status.Error(codes.InvalidArgument, err.Error())
@@ -111,18 +109,18 @@ func (h handlers) read(ctx context.Context, app schedulerext.ScopedApp) (note ap
 	return note, key.String(), nil
 }
 
-func (h handlers) check(ctx context.Context, app schedulerext.ScopedApp) (schedulerext.RecoveryState, error) {
+func (h handlers) check(ctx context.Context, app ScopedApp) (RecoveryState, error) {
 	note, _, err := h.read(ctx, app)
 	if err != nil {
-		return schedulerext.RecoveryState{}, err
+		return RecoveryState{}, err
 	}
-	var state schedulerext.RecoveryState
+	var state RecoveryState
 	var restored, imported time.Time
 	importedNote := ImportedNotes + Prefix(Job, app.Namespace, app.AppID)
 	for key, at := range map[string]*time.Time{CreatedNote: &state.Founded, RestoredNote: &restored, importedNote: &imported} {
 		text, err := h.notes.Note(ctx, key)
 		if err != nil {
-			return schedulerext.RecoveryState{}, status.Error(codes.Unavailable, err.Error())
+			return RecoveryState{}, status.Error(codes.Unavailable, err.Error())
 		}
 		*at, _ = time.Parse(time.RFC3339Nano, text) // zero without the note
 	}
@@ -137,7 +135,7 @@ func (h handlers) check(ctx context.Context, app schedulerext.ScopedApp) (schedu
 }
 
 // done may forget a scope: the oldest one, or one that is reported at the same moment. That scope recovers once more.
-func (h handlers) done(ctx context.Context, req schedulerext.Recovered) (struct{}, error) {
+func (h handlers) done(ctx context.Context, req Recovered) (struct{}, error) {
 	note, key, err := h.read(ctx, req.ScopedApp)
 	if err != nil {
 		return struct{}{}, err

@@ -12,8 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 type notes map[string]string
@@ -33,7 +31,7 @@ func (nobody) Recovered(context.Context, string, string, time.Time) {}
 
 func TestARestoreIsALossForSidecarsButNotForBackups(t *testing.T) {
 	h := handlers{notes: notes{CreatedNote: "2030-01-01T00:00:00Z", RestoredNote: "2030-01-02T00:00:00Z"}, observer: nobody{}}
-	state, err := h.check(t.Context(), schedulerext.ScopedApp{Namespace: "shop", AppID: "cart"})
+	state, err := h.check(t.Context(), ScopedApp{Namespace: "shop", AppID: "cart"})
 	require.NoError(t, err)
 	require.Equal(t, []int{1, 2}, []int{state.Founded.Day(), state.Created.Day()})
 }
@@ -41,11 +39,11 @@ func TestARestoreIsALossForSidecarsButNotForBackups(t *testing.T) {
 func TestAnAppHasOneNoteOfLimitedSize(t *testing.T) {
 	stored, created := notes{}, time.Now()
 	h := handlers{notes: stored, observer: nobody{}}
-	app := func(scope string) schedulerext.ScopedApp {
-		return schedulerext.ScopedApp{Namespace: "shop", AppID: "cart", Scope: scope}
+	app := func(scope string) ScopedApp {
+		return ScopedApp{Namespace: "shop", AppID: "cart", Scope: scope}
 	}
 	report := func(scope string) error {
-		_, err := h.done(t.Context(), schedulerext.Recovered{ScopedApp: app(scope), Created: created})
+		_, err := h.done(t.Context(), Recovered{ScopedApp: app(scope), Created: created})
 		return err
 	}
 	recovered := func(scope string) bool {

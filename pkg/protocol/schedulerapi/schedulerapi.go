@@ -7,12 +7,8 @@ import (
 	"time"
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
-	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
-
-	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 const (
@@ -51,22 +47,3 @@ const (
 
 // LargeAnswers is the option that a client needs for large jobs and long lists.
 func LargeAnswers() grpc.CallOption { return grpc.MaxCallRecvMsgSize(math.MaxInt32) }
-
-// SetCollapse makes a job fire once for all the firings that it has missed. Dapr's scheduler ignores that.
-func SetCollapse(job *schedulerv1.Job) { schedulerext.SetCollapse(job) }
-
-// Collapses reports whether SetCollapse was called for a job, also one from GetJob or ListJobs.
-func Collapses(job *schedulerv1.Job) bool { return schedulerext.Collapses(job) }
-
-// LeaderOnlyHeader in a call of WatchHosts asks for the leader alone, which spares calls and firings the way through
-// a follower. Without it, the response has all replicas. Dapr's scheduler has no leader, and ignores it.
-const LeaderOnlyHeader = capability.LeaderOnlyKey
-
-// A scheduler whose response to WatchJobs has the header TakesBackHeader knows the result GivenBack. It passes that firing to
-// another stream without counting a failure, and puts no more firings on this one. Dapr's scheduler takes a firing back
-// only when its stream ends.
-const (
-	TakesBackHeader = capability.TakesBackKey
-
-	GivenBack = schedulerext.GivenBack
-)

@@ -4,14 +4,13 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
-// The types of this file are the messages of schedulerext.EntriesService, which sidecars call.
+// The types of this file are the messages of schedulerapi.EntriesService, which sidecars call.
 
 // An Owner is an app with one of its actor stores.
 type Owner struct {
-	schedulerext.ScopedApp
+	schedulerapi.ScopedApp
 	// StoreID is empty if the store has no ID yet.
 	StoreID string `json:"storeID,omitempty"`
 	// Scoped says that each store of the app has reminders of its own, as in the local service. Otherwise the app has one
@@ -19,13 +18,13 @@ type Owner struct {
 	Scoped bool `json:"scoped,omitempty"`
 }
 
-// A ListCall is the request of schedulerext.EntriesList. The response is an EntriesPage.
+// A ListCall is the request of schedulerapi.EntriesList. The response is an EntriesPage.
 type ListCall struct {
 	Owner
 	EntriesQuery
 }
 
-// A PutCall is the request of schedulerext.EntriesPut. The response is an EntriesResult.
+// A PutCall is the request of schedulerapi.EntriesPut. The response is an EntriesResult.
 type PutCall struct {
 	Owner
 	EntriesBatch
@@ -33,14 +32,14 @@ type PutCall struct {
 	CompareOnly bool `json:"compareOnly,omitempty"`
 }
 
-// A DeleteCall is the request of schedulerext.EntriesDelete. The response is empty.
+// A DeleteCall is the request of schedulerapi.EntriesDelete. The response is empty.
 type DeleteCall struct {
 	Owner
 	// Keys identifies the entries to delete, at most MaxEntries.
 	Keys []schedulerapi.Key `json:"keys"`
 }
 
-// A BindCall is the request of schedulerext.EntriesBind, by which a sidecar says which actor store it has.
+// A BindCall is the request of schedulerapi.EntriesBind, by which a sidecar says which actor store it has.
 type BindCall struct {
 	Owner
 	// Accepted says that the user wants this store without the data of the former one.
@@ -55,7 +54,7 @@ type Binding struct {
 	Switched bool `json:"switched"`
 }
 
-// An OriginCall is the request of schedulerext.EntriesOrigin. Its Owner needs no store and no scope.
+// An OriginCall is the request of schedulerapi.EntriesOrigin. Its Owner needs no store and no scope.
 type OriginCall struct {
 	Owner
 	// Used says that the app has had entries, in this scheduler or another one.

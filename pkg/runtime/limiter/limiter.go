@@ -21,7 +21,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/semaphores"
 )
@@ -43,8 +43,8 @@ const (
 // implements it, and documents the methods. If AcquirePermit returns errors.ErrUnsupported, as with Dapr's scheduler,
 // each sidecar enforces the limit separately.
 type Scheduler interface {
-	AcquirePermit(ctx context.Context, p schedulerext.Permit) (release func(), err error)
-	Hold(ctx context.Context, p schedulerext.Permit) (lost func(), err error)
+	AcquirePermit(ctx context.Context, p schedulerapi.Permit) (release func(), err error)
+	Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error)
 }
 
 // Limit is a concurrency limit, such as 10 activities at once, or a rate limit, such as 10 starts per minute.
@@ -117,7 +117,7 @@ func (l *Limiter) Try(ctx context.Context, limit Limit) (p *Permit, until time.T
 	trying, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	p, err = l.share(trying, limit, release, true)
-	wait, taken := schedulerext.TakenFor(err)
+	wait, taken := schedulerapi.TakenFor(err)
 	if wait > 0 {
 		until = l.clock.Now().Add(wait)
 	}
@@ -141,7 +141,7 @@ func (l *Limiter) Force(limit Limit) *Permit {
 	go func() {
 		// The work is already running, so an error from the scheduler is ignored, and only this sidecar counts the work
 		// against the limit. If the error persists, the next Acquire returns it.
-		if release, err := l.scheduler.AcquirePermit(held, schedulerext.Permit{Key: limit.key()}); err == nil {
+		if release, err := l.scheduler.AcquirePermit(held, schedulerapi.Permit{Key: limit.key()}); err == nil {
 			context.AfterFunc(held, release)
 		}
 	}()
@@ -157,7 +157,7 @@ func (l *Limiter) share(ctx context.Context, limit Limit, releaseLocal func(), t
 	}
 	err := errors.ErrUnsupported
 	if l.scheduler != nil {
-		p.releaseShared, err = l.scheduler.AcquirePermit(ctx, schedulerext.Permit{Key: limit.key(), Limit: int32(min(limit.Size, math.MaxInt32)), Try: try})
+		p.releaseShared, err = l.scheduler.AcquirePermit(ctx, schedulerapi.Permit{Key: limit.key(), Limit: int32(min(limit.Size, math.MaxInt32)), Try: try})
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
 		l.uncounted.Do(func() {

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -46,7 +46,7 @@ func (s *scheduler) current() (*semaphores.Set, chan struct{}) {
 	return s.permits, s.stopped
 }
 
-func (s *scheduler) AcquirePermit(ctx context.Context, p schedulerext.Permit) (func(), error) {
+func (s *scheduler) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (func(), error) {
 	permits, _ := s.current()
 	if s.ofDapr {
 		return nil, errors.ErrUnsupported
@@ -56,12 +56,12 @@ func (s *scheduler) AcquirePermit(ctx context.Context, p schedulerext.Permit) (f
 	}
 	release, until := permits.Try(p.Key, int(p.Limit))
 	if release == nil {
-		return nil, schedulerext.Taken(max(time.Until(until), 0))
+		return nil, schedulerapi.Taken(max(time.Until(until), 0))
 	}
 	return release, nil
 }
 
-func (s *scheduler) Hold(ctx context.Context, p schedulerext.Permit) (func(), error) {
+func (s *scheduler) Hold(ctx context.Context, p schedulerapi.Permit) (func(), error) {
 	permits, stopped := s.current()
 	if p.Lasts > 0 && !s.older {
 		permits.Keep(p.Key, p.Lasts)

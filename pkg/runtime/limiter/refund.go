@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // BeginRefundable counts the start of work against its rate limits, as Begin does, and returns a function that undoes
@@ -41,5 +41,5 @@ func (p *Permit) refund(began time.Time) {
 	defer cancel()
 	// A negative duration asks the scheduler to stop counting one start against the rate limit. An error is ignored,
 	// because the limit then merely allows one start fewer for one period.
-	_, _ = l.scheduler.Hold(ctx, schedulerext.Permit{Key: p.limit.key(), Lasts: -left})
+	_, _ = l.scheduler.Hold(ctx, schedulerapi.Permit{Key: p.limit.key(), Lasts: -left})
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // To enforce a rate limit, the scheduler remembers when work has recently started. It keeps these starts only in
@@ -36,7 +36,7 @@ func (l *Limiter) announce(ctx context.Context, key string, lasts time.Duration)
 	// counts the work against the rate limit only while the call is open, so the call must outlive ctx.
 	held, release := context.WithCancel(l.starts.life)
 	keep := context.AfterFunc(ctx, release)
-	lost, err := l.scheduler.Hold(held, schedulerext.Permit{Key: key, Lasts: lasts})
+	lost, err := l.scheduler.Hold(held, schedulerapi.Permit{Key: key, Lasts: lasts})
 	if !keep() || err != nil {
 		release()
 		return cmp.Or(ctx.Err(), err)
@@ -73,13 +73,13 @@ func (l *Limiter) watch(lasts time.Duration) {
 // breaks, the scheduler may have restarted, so this sidecar reports its recently started work again. A scheduler that
 // has not restarted then counts that work twice, and admits less work for one period.
 func (l *Limiter) announceAfterLoss(ctx context.Context) {
-	lost, err := l.scheduler.Hold(ctx, schedulerext.Permit{Key: watchKey})
+	lost, err := l.scheduler.Hold(ctx, schedulerapi.Permit{Key: watchKey})
 	for err == nil {
 		lost()
 		// Take the list of recently started work before reconnecting to the scheduler. Work that starts after the
 		// reconnection is reported by Begin, and would count twice against its rate limit if it were in this list too.
 		kept, since := l.local.Kept(), time.Now()
-		lost, err = l.scheduler.Hold(ctx, schedulerext.Permit{Key: watchKey})
+		lost, err = l.scheduler.Hold(ctx, schedulerapi.Permit{Key: watchKey})
 		for key, starts := range kept {
 			for _, lasts := range starts {
 				if left := lasts - time.Since(since); err == nil && left > 0 {

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -73,7 +72,7 @@ func (c *Client) AllowsRetry(ctx context.Context, req *schedulerv1.GetJobRequest
 	return constant == nil || constant.MaxRetries == nil || constant.GetMaxRetries() > 0
 }
 
-// Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of schedulerext.StampOf. If the
+// Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of schedulerapi.StampOf. If the
 // scheduler does not say so before ctx ends, it is false. Callers hold up an actor, so it does not wait at all
 // without a connection, or while an earlier caller's response is overdue.
 func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, stamp uint64) bool {
@@ -87,7 +86,7 @@ func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, s
 		var current uint64
 		err := c.call(context.WithoutCancel(ctx), func(ctx context.Context, s schedulerv1.SchedulerClient) error {
 			res, err := s.GetJob(ctx, req, schedulerapi.LargeAnswers())
-			current = schedulerext.StampOf(res)
+			current = schedulerapi.StampOf(res)
 			return err
 		})
 		replaced := current != 0 && current != stamp

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 const (
@@ -97,7 +96,7 @@ type Client struct {
 	starts          *receiver // for the jobs that start workflows
 	delayed         *receiver // for delayed events
 	ticks           *receiver // for the jobs of cron bindings
-	crons           schedulerext.Crons
+	crons           schedulerapi.Crons
 	types           []string // sorted; empty without reminders
 	scope           scope
 	noScope         error // why it is not known yet

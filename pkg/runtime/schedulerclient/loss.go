@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -66,8 +66,8 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	if err != nil {
 		return err
 	}
-	app := schedulerext.ScopedApp{Namespace: c.o.Namespace, AppID: c.o.AppID, Scope: string(s)}
-	state, err := schedulerext.CheckRecovery(ctx, h.conn, app)
+	app := schedulerapi.ScopedApp{Namespace: c.o.Namespace, AppID: c.o.AppID, Scope: string(s)}
+	state, err := schedulerapi.CheckRecovery(ctx, h.conn, app)
 	if capability.Recovery.Missing(err) || status.Code(err) == codes.InvalidArgument {
 		return nil
 	}
@@ -89,11 +89,11 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	defer done()
 	go func() {
 		for backoff.Sleep(restoring, checkEvery) {
-			_, _ = schedulerext.CheckRecovery(restoring, h.conn, app) // the request itself keeps the app awake
+			_, _ = schedulerapi.CheckRecovery(restoring, h.conn, app) // the request itself keeps the app awake
 		}
 	}()
 	if err := last.restore(ctx); err != nil {
 		return err
 	}
-	return schedulerext.FinishRecovery(ctx, h.conn, app, state.Created)
+	return schedulerapi.FinishRecovery(ctx, h.conn, app, state.Created)
 }

@@ -4,7 +4,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
@@ -19,7 +19,7 @@ func (c *Client) OriginStale() <-chan struct{} { return c.originStale }
 func (c *Client) noteUse(req *schedulerv1.ScheduleJobRequest) {
 	actorType := req.GetMetadata().GetTarget().GetActor().GetType()
 	isOfWorkflow := reservedactor.Is(actorType) && !reservedactor.IsKind(actorType, reservedactor.Delayed)
-	if !isOfWorkflow && !schedulerext.IsCron(req.GetName()) && !c.used.Load() {
+	if !isOfWorkflow && !schedulerapi.IsCron(req.GetName()) && !c.used.Load() {
 		c.used.Store(true)
 		goroutine.Wake(c.originStale)
 	}

@@ -44,7 +44,7 @@ func (c *Client) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (rele
 	return release, nil
 }
 
-// Hold retries schedulerapi.Hold for a permit of this app while no scheduler is available. The error is
+// Hold retries schedulerapi.HoldPermit for a permit of this app while no scheduler is available. The error is
 // errors.ErrUnsupported with Dapr's scheduler.
 func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error) {
 	p.Namespace, p.AppID = c.o.Namespace, c.o.AppID
@@ -52,7 +52,7 @@ func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), 
 	delays := backoff.Doubling{First: 10 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
 	for ctx.Err() == nil {
 		if h, err := c.pick(); err == nil {
-			lost, err = schedulerapi.Hold(ctx, h.conn, p)
+			lost, err = schedulerapi.HoldPermit(ctx, h.conn, p)
 			switch code := status.Code(err); {
 			case capability.Permits.Missing(err):
 				return nil, errors.ErrUnsupported

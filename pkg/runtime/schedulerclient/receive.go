@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
@@ -104,7 +103,7 @@ type offer struct {
 	jobs, delayed, starts bool
 	types                 []string
 	scope                 scope
-	crons                 schedulerext.Crons
+	crons                 schedulerapi.Crons
 }
 
 func (o offer) equal(other offer) bool {
@@ -140,10 +139,10 @@ func (c *Client) admit(firing *schedulerv1.WatchJobsResponse, from scope) *recei
 	}
 	types := c.typesLocked()
 	r := c.jobs
-	if r != nil && schedulerext.IsCron(firing.GetName()) {
+	if r != nil && schedulerapi.IsCron(firing.GetName()) {
 		r = c.ticks
 	}
-	if schedulerext.HasWorkflow(firing) {
+	if schedulerapi.HasWorkflow(firing) {
 		r = c.startsLocked(types)
 	}
 	if actor := firing.GetMetadata().GetTarget().GetActor(); actor.GetType() == c.delayedType() {
@@ -213,13 +212,13 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 
 	initial := &schedulerv1.WatchJobsRequestInitial{Namespace: c.o.Namespace, AppId: c.o.AppID}
 	if c.o.Sidecar != "" {
-		schedulerext.SetSidecar(initial, c.o.Sidecar)
+		schedulerapi.SetSidecar(initial, c.o.Sidecar)
 	}
 	for _, actorType := range o.types {
 		initial.ActorTypes = append(initial.ActorTypes, o.scope.add(actorType))
 	}
 	if o.jobs {
-		schedulerext.SetCrons(initial, o.crons)
+		schedulerapi.SetCrons(initial, o.crons)
 		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_JOB)
 	}
 	if o.delayed {
@@ -229,7 +228,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_ACTOR_REMINDER)
 	}
 	if o.starts {
-		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerext.WorkflowJobs)
+		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerapi.WorkflowJobs)
 	}
 	call, err := h.api.WatchJobs(ctx, schedulerapi.LargeAnswers())
 	if err != nil {
@@ -291,7 +290,7 @@ func (s *stream) sendResult(id uint64, err error) {
 	result := &schedulerv1.WatchJobsRequestResult{Id: id}
 	switch {
 	case errors.Is(err, ErrNoHandler) && s.takesBack(): // Dapr's scheduler knows only success and failure.
-		result.Status = schedulerext.NoHandler
+		result.Status = schedulerapi.NoHandler
 	case err != nil:
 		result.Status = schedulerv1.WatchJobsRequestResultStatus_FAILED
 	}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -23,7 +23,7 @@ var errNoScope = errors.New("the state store for actors has not responded yet")
 // different streams. The rest of the sidecar never sees it.
 type scope string
 
-func (s scope) add(actorType string) string { return schedulerext.AddScope(actorType, string(s)) }
+func (s scope) add(actorType string) string { return schedulerapi.AddScope(actorType, string(s)) }
 
 func (s scope) remove(actorType string) string { return strings.Replace(actorType, string(s), "", 1) }
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -47,14 +47,14 @@ func (e *AsleepError) Unwrap() error { return e.cause }
 // GRPCStatus returns a status after which no sidecar repeats a call by itself.
 func (e *AsleepError) GRPCStatus() *status.Status { return e.s }
 
-func asleep(code codes.Code, app schedulerext.App, format string, args ...any) error {
+func asleep(code codes.Code, app schedulerapi.App, format string, args ...any) error {
 	return &AsleepError{s: status.Newf(code, "the app %s in the namespace %s is asleep, and %s", app.AppID, app.Namespace, fmt.Sprintf(format, args...))}
 }
 
 // Hold is the state of one call in Await. All attempts of the call share it, so that they share the time limit. Use the
 // zero value.
 type Hold struct {
-	app   schedulerext.App
+	app   schedulerapi.App
 	until time.Time
 }
 
@@ -66,7 +66,7 @@ func (h *Hold) Waited() bool { return !h.until.IsZero() }
 // returns false at once. An empty namespace is the sidecar's own. Any error is an *AsleepError.
 //
 // The calls of one target share their probes, so ready must depend only on the target.
-func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerext.WakeTarget, ready func(context.Context) bool) (woken bool, err error) {
+func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerapi.WakeTarget, ready func(context.Context) bool) (woken bool, err error) {
 	if t == nil || t.o.WakeTimeout <= 0 {
 		return false, nil
 	}
@@ -80,7 +80,7 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerext.WakeTa
 		if appID == "" {
 			return false, nil
 		}
-		*h = Hold{app: schedulerext.App{Namespace: target.Namespace, AppID: appID}, until: time.Now().Add(t.o.WakeTimeout)}
+		*h = Hold{app: schedulerapi.App{Namespace: target.Namespace, AppID: appID}, until: time.Now().Add(t.o.WakeTimeout)}
 	}
 	release, err := admission.Hold(ctx, "the app "+h.app.AppID, "call again when it is awake")
 	if err != nil {
@@ -113,14 +113,14 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerext.WakeTa
 	}
 }
 
-// finding is a response of schedulerext.FindWakeup.
+// finding is a response of schedulerapi.FindWakeup.
 type finding struct {
 	appID string
 	at    time.Time
 }
 
 // find returns the app that a call of the target wakes. It returns "" if there is none, or the scheduler does not say.
-func (t *Tracker) find(ctx context.Context, key string, target schedulerext.WakeTarget) string {
+func (t *Tracker) find(ctx context.Context, key string, target schedulerapi.WakeTarget) string {
 	if known, ok := t.found.Get(target); ok && time.Since(known.(finding).at) < foundFor {
 		return known.(finding).appID
 	}
@@ -131,7 +131,7 @@ func (t *Tracker) find(ctx context.Context, key string, target schedulerext.Wake
 	appID, _, _ := t.shared.Do("find "+key, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
 		defer cancel()
-		appID, _ := schedulerext.FindWakeup(ctx, conn, t.o.App, target)
+		appID, _ := schedulerapi.FindWakeup(ctx, conn, t.o.App, target)
 		t.found.Add(target, finding{appID, time.Now()})
 		return appID, nil
 	})
@@ -139,7 +139,7 @@ func (t *Tracker) find(ctx context.Context, key string, target schedulerext.Wake
 }
 
 // enter counts a held call, unless there are too many.
-func (t *Tracker) enter(app schedulerext.App) bool {
+func (t *Tracker) enter(app schedulerapi.App) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.allHeld >= maxHeld || !t.admit(app) {
@@ -150,7 +150,7 @@ func (t *Tracker) enter(app schedulerext.App) bool {
 	return true
 }
 
-func (t *Tracker) leave(app schedulerext.App) {
+func (t *Tracker) leave(app schedulerapi.App) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.allHeld--
@@ -160,7 +160,7 @@ func (t *Tracker) leave(app schedulerext.App) {
 }
 
 // admit reports whether there is room for a hold of an app. The first one is reported at once. The caller holds mu.
-func (t *Tracker) admit(app schedulerext.App) bool {
+func (t *Tracker) admit(app schedulerapi.App) bool {
 	if t.held[app] > 0 || time.Now().Before(t.missed[app]) {
 		return true
 	}
@@ -175,10 +175,10 @@ func (t *Tracker) admit(app schedulerext.App) bool {
 // Missed says that a step of a workflow has found no replica of another app in this namespace. Its sender repeats the
 // step, and calls Missed each time. All such steps of one app count as one hold.
 func (t *Tracker) Missed(appID string) {
-	if t == nil || !schedulerext.IsName(appID) { // the scheduler would refuse the whole report
+	if t == nil || !schedulerapi.IsName(appID) { // the scheduler would refuse the whole report
 		return
 	}
-	app := schedulerext.App{Namespace: t.o.App.Namespace, AppID: appID}
+	app := schedulerapi.App{Namespace: t.o.App.Namespace, AppID: appID}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.admit(app) {
@@ -189,15 +189,15 @@ func (t *Tracker) Missed(appID string) {
 // forgetMissed removes what has expired. The caller holds mu.
 func (t *Tracker) forgetMissed() {
 	now := time.Now()
-	maps.DeleteFunc(t.missed, func(_ schedulerext.App, until time.Time) bool { return !now.Before(until) })
+	maps.DeleteFunc(t.missed, func(_ schedulerapi.App, until time.Time) bool { return !now.Before(until) })
 }
 
 // holds returns what waits for other apps, sorted.
-func (t *Tracker) holds() []schedulerext.HeldWork {
-	steps := make(map[schedulerext.App]int)
+func (t *Tracker) holds() []schedulerapi.HeldWork {
+	steps := make(map[schedulerapi.App]int)
 	for _, backlog := range t.backlogs {
 		for appID, n := range backlog() {
-			steps[schedulerext.App{Namespace: t.o.App.Namespace, AppID: appID}] += n
+			steps[schedulerapi.App{Namespace: t.o.App.Namespace, AppID: appID}] += n
 		}
 	}
 	t.mu.Lock()
@@ -209,15 +209,15 @@ func (t *Tracker) holds() []schedulerext.HeldWork {
 		delete(steps, app)
 	}
 	for app, n := range steps {
-		if schedulerext.IsName(app.AppID) && (counts[app] > 0 || len(counts) < maxApps) {
+		if schedulerapi.IsName(app.AppID) && (counts[app] > 0 || len(counts) < maxApps) {
 			counts[app] += n
 		}
 	}
-	var all []schedulerext.HeldWork
+	var all []schedulerapi.HeldWork
 	for app, n := range counts {
-		all = append(all, schedulerext.HeldWork{Namespace: app.Namespace, AppID: app.AppID, Count: n})
+		all = append(all, schedulerapi.HeldWork{Namespace: app.Namespace, AppID: app.AppID, Count: n})
 	}
-	slices.SortFunc(all, func(a, b schedulerext.HeldWork) int {
+	slices.SortFunc(all, func(a, b schedulerapi.HeldWork) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.AppID, b.AppID))
 	})
 	return all

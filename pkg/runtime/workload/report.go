@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
@@ -60,7 +60,7 @@ func (t *Tracker) startOver() {
 	t.mu.Unlock()
 }
 
-func busy(r schedulerext.Report) bool { return r.Queued+r.Running > 0 }
+func busy(r schedulerapi.Report) bool { return r.Queued+r.Running > 0 }
 
 // report sends a sample if the scheduler needs it, or if always is set. It returns whether another sample must follow.
 // Without a scheduler that takes reports, none must, because a new connection starts Run again.
@@ -72,7 +72,7 @@ func (t *Tracker) report(ctx context.Context, always bool) (again bool) {
 	}
 	r := t.sample()
 	changed := r.Queued != t.last.Queued || r.Running != t.last.Running || !slices.Equal(r.Holds, t.last.Holds)
-	expiresSoon := busy(r) && time.Since(t.lastAt) >= schedulerext.ReportLifetime/3
+	expiresSoon := busy(r) && time.Since(t.lastAt) >= schedulerapi.ReportLifetime/3
 	if always || changed || expiresSoon || t.unsure {
 		t.send(ctx, conn, r)
 	}
@@ -80,7 +80,7 @@ func (t *Tracker) report(ctx context.Context, always bool) (again bool) {
 }
 
 // sample returns the current work.
-func (t *Tracker) sample() schedulerext.Report {
+func (t *Tracker) sample() schedulerapi.Report {
 	if t.touched.Swap(false) {
 		t.activeAt = time.Now()
 	}
@@ -99,15 +99,15 @@ func (t *Tracker) sample() schedulerext.Report {
 	return r
 }
 
-func (t *Tracker) empty() schedulerext.Report {
-	return schedulerext.Report{Namespace: t.o.App.Namespace, AppID: t.o.App.AppID, Sidecar: t.o.Sidecar}
+func (t *Tracker) empty() schedulerapi.Report {
+	return schedulerapi.Report{Namespace: t.o.App.Namespace, AppID: t.o.App.AppID, Sidecar: t.o.Sidecar}
 }
 
 // send sends a report.
-func (t *Tracker) send(ctx context.Context, conn grpc.ClientConnInterface, r schedulerext.Report) {
+func (t *Tracker) send(ctx context.Context, conn grpc.ClientConnInterface, r schedulerapi.Report) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := schedulerext.SendReport(ctx, conn, r)
+	response, err := schedulerapi.SendReport(ctx, conn, r)
 	t.setQuota(response.Full)
 	t.unsure = err != nil
 	switch {
@@ -160,7 +160,7 @@ func (t *Tracker) announce(ctx context.Context) (again bool) {
 		return false
 	}
 	t.mu.Lock()
-	a := schedulerext.Announcement{App: t.o.App, OnCall: t.o.WakeOnCall, ActorTypes: t.actorTypes}
+	a := schedulerapi.Announcement{App: t.o.App, OnCall: t.o.WakeOnCall, ActorTypes: t.actorTypes}
 	known := t.announced
 	t.announced = true
 	t.mu.Unlock()
@@ -169,7 +169,7 @@ func (t *Tracker) announce(ctx context.Context) (again bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	err := schedulerext.Announce(ctx, conn, a)
+	err := schedulerapi.Announce(ctx, conn, a)
 	switch {
 	case err == nil:
 	case temporary(err) && status.Code(err) != codes.ResourceExhausted:

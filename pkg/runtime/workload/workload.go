@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/utils/lru"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
@@ -29,7 +29,7 @@ type Scheduler interface {
 // Options configure a Tracker. All fields are required.
 type Options struct {
 	// App identifies this sidecar's app to the scheduler.
-	App schedulerext.App
+	App schedulerapi.App
 	// Sidecar tells the replicas of the app apart. It is the name that the streams of Scheduler have.
 	Sidecar   string
 	Scheduler Scheduler
@@ -58,17 +58,17 @@ type Tracker struct {
 
 	// shared lets concurrent calls ask the scheduler, or probe an app, only once.
 	shared singleflight.Group
-	// found has the last responses of schedulerext.FindWakeup, by target.
+	// found has the last responses of schedulerapi.FindWakeup, by target.
 	found *lru.Cache
 	// quota is the last response to a report. It is never nil.
 	quota atomic.Pointer[quota]
 
 	mu sync.Mutex
 	// held counts the calls that wait for each app, and allHeld is their sum.
-	held    map[schedulerext.App]int
+	held    map[schedulerapi.App]int
 	allHeld int
 	// missed has the apps for which workflow steps wait, with the time until which that is reported.
-	missed map[schedulerext.App]time.Time
+	missed map[schedulerapi.App]time.Time
 	// actorTypes are all that the app has had, sorted. announced says that the scheduler knows them.
 	actorTypes []string
 	announced  bool
@@ -76,7 +76,7 @@ type Tracker struct {
 	// The other fields belong to Run.
 
 	// last is the last report that the scheduler has responded, at lastAt. unsure says that it may have another one.
-	last   schedulerext.Report
+	last   schedulerapi.Report
 	lastAt time.Time
 	unsure bool
 	// activeAt is when a sample has last found touched set.
@@ -90,7 +90,7 @@ func New(o Options) *Tracker {
 	o.App.Namespace = cmp.Or(o.App.Namespace, "default")
 	t := &Tracker{
 		o: o, began: make(chan struct{}, 1), urgent: make(chan struct{}, 1), asked: make(chan struct{}, 1),
-		found: lru.New(maxApps), held: make(map[schedulerext.App]int), missed: make(map[schedulerext.App]time.Time),
+		found: lru.New(maxApps), held: make(map[schedulerapi.App]int), missed: make(map[schedulerapi.App]time.Time),
 	}
 	t.quota.Store(&quota{replaced: make(chan struct{})})
 	return t

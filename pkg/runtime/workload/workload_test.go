@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
@@ -48,7 +48,7 @@ func (s *scheduler) Invoke(ctx context.Context, method string, in, out any, _ ..
 	var response any
 	switch {
 	case strings.HasSuffix(method, "/Announce"):
-		var a schedulerext.Announcement
+		var a schedulerapi.Announcement
 		json.Unmarshal(request, &a)
 		s.calls = append(s.calls, fmt.Sprint("announce ", a.OnCall, a.ActorTypes))
 	case strings.HasSuffix(method, "/Find"):
@@ -57,14 +57,14 @@ func (s *scheduler) Invoke(ctx context.Context, method string, in, out any, _ ..
 			response = "bank"
 		}
 	default:
-		var r schedulerext.Report
+		var r schedulerapi.Report
 		json.Unmarshal(request, &r)
 		text := fmt.Sprintf("%d queued, %d running", r.Queued, r.Running)
 		for _, h := range r.Holds {
 			text += fmt.Sprintf(", %d for %s/%s", h.Count, h.Namespace, h.AppID)
 		}
 		s.calls = append(s.calls, text)
-		response = schedulerext.ReportAnswer{Full: s.full}
+		response = schedulerapi.ReportAnswer{Full: s.full}
 	}
 	failure, silent := s.failure, s.silent
 	s.mu.Unlock()
@@ -103,7 +103,7 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{scheduler: &scheduler{reconnected: make(chan struct{})}}
 		f.Tracker = workload.New(workload.Options{
-			App: schedulerext.App{AppID: "shop"}, Sidecar: "one", Scheduler: f.scheduler, WakeOnCall: true, WakeTimeout: time.Minute,
+			App: schedulerapi.App{AppID: "shop"}, Sidecar: "one", Scheduler: f.scheduler, WakeOnCall: true, WakeTimeout: time.Minute,
 			Log: slog.New(slog.NewTextHandler(&f.log, nil)),
 		})
 		f.AddSource(func() (queued, running int) { return int(f.queued.Load()), 0 })
@@ -139,7 +139,7 @@ func TestLongWorkNeverExpiresAndIsWithdrawnAtTheEnd(t *testing.T) {
 		f.queued.Store(7)
 		f.Begin()
 		for range 5 {
-			calls := f.after(schedulerext.ReportLifetime / 2)
+			calls := f.after(schedulerapi.ReportLifetime / 2)
 			require.NotEmpty(t, calls)
 			require.Subset(t, []string{"7 queued, 1 running"}, calls)
 		}
@@ -199,7 +199,7 @@ func TestAnIdleSidecarLearnsThatTheNamespaceIsFullAndHasRoomAgain(t *testing.T) 
 	})
 }
 
-var bank = schedulerext.WakeTarget{App: schedulerext.App{AppID: "bank"}}
+var bank = schedulerapi.WakeTarget{App: schedulerapi.App{AppID: "bank"}}
 
 func never(context.Context) bool { return false }
 
@@ -218,8 +218,8 @@ func TestHeldCallsAreLimitedAndShareTheirProbes(t *testing.T) {
 		require.Contains(t, strings.Join(f.after(0), "\n"), "for default/bank", "the first hold is reported at once")
 		_, err := f.Await(t.Context(), new(workload.Hold), bank, never)
 		require.Equal(t, codes.ResourceExhausted, status.Code(err))
-		require.Contains(t, f.after(schedulerext.ReportLifetime/2), one+", 1000 for default/bank")
-		require.LessOrEqual(t, time.Duration(probes.Load())*200*time.Millisecond, schedulerext.ReportLifetime/2)
+		require.Contains(t, f.after(schedulerapi.ReportLifetime/2), one+", 1000 for default/bank")
+		require.LessOrEqual(t, time.Duration(probes.Load())*200*time.Millisecond, schedulerapi.ReportLifetime/2)
 		require.Zero(t, sent.Load())
 
 		up.Store(true)
@@ -249,7 +249,7 @@ func TestACallOfAnAppThatDoesNotWakeIsNotHeld(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		began := time.Now()
 		for range 100 {
-			woken, err := f.Await(t.Context(), new(workload.Hold), schedulerext.WakeTarget{App: schedulerext.App{AppID: "other"}}, never)
+			woken, err := f.Await(t.Context(), new(workload.Hold), schedulerapi.WakeTarget{App: schedulerapi.App{AppID: "other"}}, never)
 			require.NoError(t, err)
 			require.False(t, woken)
 		}

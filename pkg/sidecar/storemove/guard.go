@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -205,7 +205,7 @@ func (g *Guard) bind(ctx context.Context, createID bool) (storeID string, switch
 	}
 	accepted := g.o.Accept == acceptAny || storeID != "" && g.o.Accept == storeID
 	call := stateapi.BindCall{Owner: owner, Accepted: accepted}
-	binding, err := schedulerext.Call[stateapi.Binding](ctx, g.app.Scheduler.Retrying(), schedulerext.EntriesBind, call)
+	binding, err := schedulerapi.Call[stateapi.Binding](ctx, g.app.Scheduler.Retrying(), schedulerapi.EntriesBind, call)
 	if capability.Entries.Missing(err) {
 		return storeID, false, nil
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -25,7 +25,7 @@ func (t *Transfer) readTarget(ctx context.Context, q stateapi.EntriesQuery) (pag
 	if call.Owner, err = t.targetOwner(ctx); err != nil || t.app.Scheduler == nil {
 		return page, err
 	}
-	return schedulerext.Call[stateapi.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesList, call)
+	return schedulerapi.Call[stateapi.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerapi.EntriesList, call)
 }
 
 func (t *Transfer) deleteEntries(ctx context.Context, batch stateapi.EntriesBatch) (none struct{}, err error) {
@@ -36,5 +36,5 @@ func (t *Transfer) deleteEntries(ctx context.Context, batch stateapi.EntriesBatc
 	for i := range batch.Entries {
 		call.Keys = append(call.Keys, batch.Entries[i].Key)
 	}
-	return schedulerext.Call[struct{}](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesDelete, call)
+	return schedulerapi.Call[struct{}](ctx, t.app.Scheduler.Retrying(), schedulerapi.EntriesDelete, call)
 }

@@ -21,7 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/inmemory"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -84,7 +84,7 @@ func (s *site) install(origin stateapi.Origin) {
 	bind := func(context.Context, stateapi.BindCall) (stateapi.Binding, error) {
 		return stateapi.Binding{}, nil
 	}
-	schedulerext.Register(server, schedulerext.Unary(schedulerext.EntriesBind, bind), schedulerext.Unary(schedulerext.EntriesOrigin, s.serveOrigin))
+	schedulerapi.Register(server, schedulerapi.Unary(schedulerapi.EntriesBind, bind), schedulerapi.Unary(schedulerapi.EntriesOrigin, s.serveOrigin))
 	s.listener.Store(bufconn.Listen(1 << 16))
 	go server.Serve(s.listener.Load())
 	context.AfterFunc(ctx, server.Stop)

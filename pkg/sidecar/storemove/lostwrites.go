@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
@@ -23,8 +22,8 @@ func (g *Guard) LostWrites(ctx context.Context) []symptom.Symptom {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lostWritesTimeout)
 	defer cancel()
-	call := stateapi.OriginCall{Owner: stateapi.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: g.app.Namespace, AppID: g.app.ID}}}
-	origin, err := schedulerext.Call[stateapi.Origin](ctx, g.app.Scheduler.Retrying(), schedulerext.EntriesOrigin, call)
+	call := stateapi.OriginCall{Owner: stateapi.Owner{ScopedApp: schedulerapi.ScopedApp{Namespace: g.app.Namespace, AppID: g.app.ID}}}
+	origin, err := schedulerapi.Call[stateapi.Origin](ctx, g.app.Scheduler.Retrying(), schedulerapi.EntriesOrigin, call)
 	var cause, otherwise, note string
 	var since time.Time
 	switch {

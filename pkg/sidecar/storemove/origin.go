@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
@@ -46,10 +46,10 @@ func (a App) compareOrigins(ctx context.Context, fallback stateapi.Origin) (c co
 		return c, nil
 	}
 	call := stateapi.OriginCall{
-		Owner: stateapi.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: a.Namespace, AppID: a.ID}, Scoped: a.Scope != nil},
+		Owner: stateapi.Owner{ScopedApp: schedulerapi.ScopedApp{Namespace: a.Namespace, AppID: a.ID}, Scoped: a.Scope != nil},
 		Used:  !c.former.Since.IsZero() || a.Scheduler.Used(),
 	}
-	c.current, err = schedulerext.Call[stateapi.Origin](ctx, a.Scheduler.Retrying(), schedulerext.EntriesOrigin, call)
+	c.current, err = schedulerapi.Call[stateapi.Origin](ctx, a.Scheduler.Retrying(), schedulerapi.EntriesOrigin, call)
 	return c, err
 }
 

@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
@@ -34,7 +34,7 @@ func (a App) storeID(ctx context.Context, create bool) (string, error) {
 }
 
 func (a App) owner(storeID string) (o stateapi.Owner, err error) {
-	o = stateapi.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: a.Namespace, AppID: a.ID}, StoreID: storeID, Scoped: a.Scope != nil}
+	o = stateapi.Owner{ScopedApp: schedulerapi.ScopedApp{Namespace: a.Namespace, AppID: a.ID}, StoreID: storeID, Scoped: a.Scope != nil}
 	if o.Scoped {
 		o.Scope, err = a.Scope(storeID)
 	}

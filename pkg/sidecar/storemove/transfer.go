@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -150,7 +150,7 @@ func (t *Transfer) list(ctx context.Context, storeID string, q stateapi.EntriesQ
 		return page, err
 	}
 	call := stateapi.ListCall{Owner: owner, EntriesQuery: q}
-	page, err = schedulerext.Call[stateapi.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesList, call)
+	page, err = schedulerapi.Call[stateapi.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerapi.EntriesList, call)
 	if err != nil || q.After != "" {
 		return page, err
 	}
@@ -184,7 +184,7 @@ func (t *Transfer) put(ctx context.Context, call stateapi.PutCall) (result state
 	if call.Owner, err = t.app.owner(storeID); err != nil {
 		return result, err
 	}
-	return schedulerext.Call[stateapi.EntriesResult](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesPut, call)
+	return schedulerapi.Call[stateapi.EntriesResult](ctx, t.app.Scheduler.Retrying(), schedulerapi.EntriesPut, call)
 }
 
 func needsStore(e stateapi.Entry) bool {
@@ -221,7 +221,7 @@ func (t *Transfer) finish(ctx context.Context, exported stateapi.Origin) error {
 			return err
 		}
 		call := stateapi.BindCall{Owner: owner, Imported: true}
-		if _, err := schedulerext.Call[stateapi.Binding](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesBind, call); err != nil {
+		if _, err := schedulerapi.Call[stateapi.Binding](ctx, t.app.Scheduler.Retrying(), schedulerapi.EntriesBind, call); err != nil {
 			return err
 		}
 		if err := t.noteScheduler(ctx, exported); err != nil {

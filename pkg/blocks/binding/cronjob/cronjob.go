@@ -14,7 +14,7 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -29,7 +29,7 @@ const (
 // Scheduler has the methods of *schedulerclient.Client that Jobs calls. Those with a context block, and return gRPC errors.
 type Scheduler interface {
 	JobMetadata() *schedulerv1.JobMetadata
-	HandleCrons(schedulerext.Crons, schedulerclient.Handler)
+	HandleCrons(schedulerapi.Crons, schedulerclient.Handler)
 	Get(context.Context, *schedulerv1.GetJobRequest) (*schedulerv1.Job, error)
 	Schedule(context.Context, *schedulerv1.ScheduleJobRequest) error
 	Delete(context.Context, *schedulerv1.DeleteJobRequest) error
@@ -48,7 +48,7 @@ type Jobs struct {
 
 // reader is a running call of Timer.Read.
 type reader struct {
-	cron    schedulerext.Cron
+	cron    schedulerapi.Cron
 	deliver schedulerclient.Handler
 }
 
@@ -87,7 +87,7 @@ func (j *Jobs) attach(ctx context.Context, job string, r *reader) {
 }
 
 func (j *Jobs) announceLocked() {
-	crons := make(schedulerext.Crons)
+	crons := make(schedulerapi.Crons)
 	for job, r := range j.readers {
 		crons[job] = r.cron
 	}
@@ -112,7 +112,7 @@ func (j *Jobs) fire(ctx context.Context, tick *schedulerv1.WatchJobsResponse) er
 
 // handleStray relies on the scheduler, which sends a tick here only while no replica reads its binding.
 func (j *Jobs) handleStray(ctx context.Context, tick *schedulerv1.WatchJobsResponse) {
-	binding := strings.TrimPrefix(tick.GetName(), schedulerext.CronPrefix)
+	binding := strings.TrimPrefix(tick.GetName(), schedulerapi.CronPrefix)
 	declared := j.mayRead(binding)
 	if !j.hasWaited(tick, declared) {
 		return
@@ -132,7 +132,7 @@ func (j *Jobs) handleStray(ctx context.Context, tick *schedulerv1.WatchJobsRespo
 func (j *Jobs) hasWaited(tick *schedulerv1.WatchJobsResponse, declared bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	job, planned := tick.GetName(), schedulerext.Planned(tick)
+	job, planned := tick.GetName(), schedulerapi.Planned(tick)
 	switch known := j.strays[job]; {
 	case !known.planned.Equal(planned) || known.declared != declared:
 		j.strays[job] = stray{planned: planned, firstSeen: time.Now(), declared: declared}

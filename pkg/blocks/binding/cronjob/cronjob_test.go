@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
@@ -29,7 +29,7 @@ type oneJob struct {
 
 func (*oneJob) JobMetadata() *schedulerv1.JobMetadata { return nil }
 
-func (s *oneJob) HandleCrons(_ schedulerext.Crons, h schedulerclient.Handler) {
+func (s *oneJob) HandleCrons(_ schedulerapi.Crons, h schedulerclient.Handler) {
 	s.once.Do(func() { s.handle = h })
 }
 
@@ -55,7 +55,7 @@ func (s *oneJob) Delete(context.Context, *schedulerv1.DeleteJobRequest) error {
 
 func (s *oneJob) tick(ctx context.Context, second int64) error {
 	tick := &schedulerv1.WatchJobsResponse{Name: "dapr.internal.cron.report"}
-	schedulerext.SetPlanned(tick, time.Unix(second, 0))
+	schedulerapi.SetPlanned(tick, time.Unix(second, 0))
 	return s.handle(ctx, tick)
 }
 
@@ -104,7 +104,7 @@ func TestAReaderKeepsItsJob(t *testing.T) {
 			return s.job.Load().GetSchedule()
 		}
 		require.Equal(t, "@every 2h", scheduleAfter(0))
-		require.True(t, schedulerext.Collapses(s.job.Load()))
+		require.True(t, schedulerapi.Collapses(s.job.Load()))
 
 		s.job.Store(&schedulerv1.Job{Schedule: new("@every 3h")})
 		require.Equal(t, "@every 3h", scheduleAfter(time.Hour), "a newer replica has another schedule")

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -25,7 +24,7 @@ const verifyEvery = time.Minute
 type Timer struct {
 	jobs       *Jobs
 	binding    string
-	cron       schedulerext.Cron
+	cron       schedulerapi.Cron
 	off        bool
 	registered atomic.Bool
 }
@@ -41,11 +40,11 @@ func (j *Jobs) NewTimer(binding, text string, mode Mode) (*Timer, error) {
 		return nil, fmt.Errorf("metadata schedule, with %s: %w", oncePerApp, err)
 	}
 	_, fires := parsed.Next(time.Now())
-	t := &Timer{jobs: j, binding: binding, off: !fires, cron: schedulerext.Cron{Schedule: text, Collapse: mode.CollapseMissed}}
+	t := &Timer{jobs: j, binding: binding, off: !fires, cron: schedulerapi.Cron{Schedule: text, Collapse: mode.CollapseMissed}}
 	return t, schedulerapi.ValidateName(t.job())
 }
 
-func (t *Timer) job() string { return schedulerext.CronPrefix + t.binding }
+func (t *Timer) job() string { return schedulerapi.CronPrefix + t.binding }
 
 // IsOff reports whether the schedule has no next time, as with February 30. Such a binding has no job.
 func (t *Timer) IsOff() bool { return t.off }
@@ -61,7 +60,7 @@ func (t *Timer) Read(ctx context.Context, handle func(ctx context.Context, plann
 		if !t.Registered() { // The tick may belong to a schedule that this timer is about to replace.
 			return schedulerclient.ErrNotDelivered
 		}
-		planned := schedulerext.Planned(tick)
+		planned := schedulerapi.Planned(tick)
 		if planned.UnixMicro() == 0 {
 			planned = time.Time{}
 		}
@@ -109,7 +108,7 @@ func (t *Timer) register(ctx context.Context) error {
 	stored, err := scheduler.Get(ctx, &schedulerv1.GetJobRequest{Name: t.job(), Metadata: scheduler.JobMetadata()})
 	switch status.Code(err) {
 	case codes.OK:
-		if stored.GetSchedule() == t.cron.Schedule && schedulerext.Collapses(stored) == t.cron.Collapse {
+		if stored.GetSchedule() == t.cron.Schedule && schedulerapi.Collapses(stored) == t.cron.Collapse {
 			return nil
 		}
 	case codes.NotFound:
@@ -121,7 +120,7 @@ func (t *Timer) register(ctx context.Context) error {
 	}
 	job := &schedulerv1.Job{Schedule: new(t.cron.Schedule)}
 	if t.cron.Collapse {
-		schedulerext.SetCollapse(job)
+		schedulerapi.SetCollapse(job)
 	}
 	overwrite := stored != nil && !t.Registered()
 	err = scheduler.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: t.job(), Job: job, Overwrite: overwrite, Metadata: scheduler.JobMetadata()})

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -121,7 +121,7 @@ func (p *Publisher) awaitDue(ctx context.Context, due time.Time) (waited bool, e
 func (p *Publisher) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResponse) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	return p.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: firing.GetMetadata()}, schedulerext.StampOf(firing))
+	return p.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: firing.GetMetadata()}, schedulerapi.StampOf(firing))
 }
 
 // publishDue makes one attempt to publish the event.

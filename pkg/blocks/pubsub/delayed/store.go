@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const (
@@ -50,7 +50,7 @@ func (p *Publisher) Store(ctx context.Context, br *broker.Broker, r *Request) er
 	}
 	if err == nil {
 		if r.Optional {
-			schedulerext.SetOptional(req)
+			schedulerapi.SetOptional(req)
 		}
 		err = p.o.Scheduler.Schedule(ctx, req)
 	}

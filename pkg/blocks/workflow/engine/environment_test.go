@@ -42,7 +42,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -595,7 +594,7 @@ func (s scheduler) Schedule(_ context.Context, req *schedulerv1.ScheduleJobReque
 	if err != nil {
 		due = time.Now().Add(every)
 	}
-	if schedulerext.Optional(req) && env.shortOfRoom.Load() {
+	if schedulerapi.Optional(req) && env.shortOfRoom.Load() {
 		return status.Error(codes.ResourceExhausted, "half of the quota is used")
 	}
 	if due.Year() == 2 {

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // This file creates, lists and deletes the scheduler's reminders for the workflows of one app.
@@ -66,7 +66,7 @@ type Reminder struct {
 	// Every is the period of a reminder whose failed firings are dropped.
 	Every time.Duration
 	Data  *anypb.Any
-	// Optional says that the caller has an alternative, and handles ErrNoRoom. See schedulerext.SetOptional.
+	// Optional says that the caller has an alternative, and handles ErrNoRoom. See schedulerapi.SetOptional.
 	Optional bool
 }
 
@@ -82,11 +82,11 @@ func (c ReminderClient) Create(ctx context.Context, r Reminder) error {
 		job.FailurePolicy.Policy = &commonv1.JobFailurePolicy_Constant{Constant: &commonv1.JobFailurePolicyConstant{Interval: durationpb.New(refireAfter)}}
 	}
 	if r.Every > 0 && c.Collapse {
-		schedulerext.SetCollapse(job)
+		schedulerapi.SetCollapse(job)
 	}
 	req := &schedulerv1.ScheduleJobRequest{Name: r.Name, Metadata: c.Scheduler.ReminderMetadata(c.ActorType, r.ActorID), Job: job, Overwrite: true}
 	if r.Optional {
-		schedulerext.SetOptional(req)
+		schedulerapi.SetOptional(req)
 	}
 	err := c.Scheduler.Schedule(ctx, req)
 	switch {

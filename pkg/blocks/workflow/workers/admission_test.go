@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/system/semaphores"
@@ -32,7 +32,7 @@ type limitedApp struct {
 	lastID   int32
 }
 
-func (a *limitedApp) AcquirePermit(ctx context.Context, p schedulerext.Permit) (func(), error) {
+func (a *limitedApp) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (func(), error) {
 	a.calls.Add(1)
 	if !p.Try {
 		return a.permits.Acquire(ctx, p.Key, int(p.Limit))
@@ -40,10 +40,10 @@ func (a *limitedApp) AcquirePermit(ctx context.Context, p schedulerext.Permit) (
 	if release, _ := a.permits.Try(p.Key, int(p.Limit)); release != nil {
 		return release, nil
 	}
-	return nil, schedulerext.Taken(0)
+	return nil, schedulerapi.Taken(0)
 }
 
-func (a *limitedApp) Hold(ctx context.Context, p schedulerext.Permit) (func(), error) {
+func (a *limitedApp) Hold(ctx context.Context, p schedulerapi.Permit) (func(), error) {
 	a.permits.Keep(p.Key, p.Lasts)
 	return func() { <-ctx.Done() }, ctx.Err()
 }

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // Scheduler counts what runs on all replicas of the app. *schedulerclient.Client implements it. The Pool calls it from
@@ -138,12 +138,12 @@ func Admitted(ctx context.Context) context.Context {
 type heldPermits struct{ Scheduler }
 
 // AcquirePermit implements limiter.Scheduler.
-func (s heldPermits) AcquirePermit(ctx context.Context, p schedulerext.Permit) (release func(), err error) {
+func (s heldPermits) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (release func(), err error) {
 	return s.Acquire(ctx, p.Key, int(p.Limit))
 }
 
 // Hold implements limiter.Scheduler.
-func (s heldPermits) Hold(ctx context.Context, p schedulerext.Permit) (lost func(), err error) {
+func (s heldPermits) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error) {
 	release, err := s.AcquirePermit(ctx, p)
 	if err == nil {
 		context.AfterFunc(ctx, release)

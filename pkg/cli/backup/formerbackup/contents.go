@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // Scheduler is the key of the scheduler's ID in Contents.IDs.
@@ -43,7 +42,7 @@ func (c *Contents) AddJob(r *schedulerapi.Record) {
 	isOfWorkflow := isInternal && !reservedactor.IsKind(r.Key.ActorType, reservedactor.Delayed)
 	isOver := r.Job.GetSchedule() == "" && !r.Next.IsZero() && r.Next.Before(c.now)
 	switch {
-	case isOfWorkflow, isOver, schedulerext.IsCron(r.Key.Name):
+	case isOfWorkflow, isOver, schedulerapi.IsCron(r.Key.Name):
 	case isInternal, r.Key.ActorType == "":
 		c.Counts["jobs and delayed events"]++
 	default:

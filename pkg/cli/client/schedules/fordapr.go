@@ -21,7 +21,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // ExportForDapr is Export in the format of Dapr's CLI. It leaves out the reminders of workflows, which mean nothing
@@ -40,12 +39,12 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		if reservedactor.InNamespace(r.Key.Namespace, r.Key.ActorType) {
 			continue
 		}
-		if binding, ok := strings.CutPrefix(r.Key.Name, schedulerext.CronPrefix); ok {
+		if binding, ok := strings.CutPrefix(r.Key.Name, schedulerapi.CronPrefix); ok {
 			s.warn(fmt.Sprintf("Left out: the cron binding %q of the app %q in namespace %q has oncePerApp, but Dapr fires it in every replica; use a job",
 				binding, r.Key.AppID, r.Key.Namespace))
 			continue
 		}
-		if workflow, _ := schedulerext.WorkflowOf(r.Job); workflow != nil {
+		if workflow, _ := schedulerapi.WorkflowOf(r.Job); workflow != nil {
 			s.warn(fmt.Sprintf("Left out: the job %q in namespace %q starts the workflow %q, which Dapr's jobs cannot; start it from a job's handler",
 				Name(r.Key), r.Key.Namespace, workflow.Name))
 			continue

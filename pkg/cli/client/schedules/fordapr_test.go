@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // listing is a scheduler that responds to each call with one page of records.
@@ -36,7 +35,7 @@ func TestExportForDaprKeepsWhatDaprHasWritten(t *testing.T) {
 		Key: schedulerapi.Key{Namespace: "default", ActorType: "dapr.internal.default.shop.workflow", ActorID: "a", Name: "timer-1"}, Job: &schedulerv1.Job{},
 	}
 	report := schedulerapi.Record{Key: schedulerapi.Key{Namespace: "default", AppID: "shop", Name: "nightly"}, Job: &schedulerv1.Job{}}
-	schedulerext.SetWorkflow(report.Job, schedulerext.StartWorkflow{Name: "report", Overlap: schedulerext.OverlapSkip}.Encode())
+	schedulerapi.SetWorkflow(report.Job, schedulerapi.StartWorkflow{Name: "report", Overlap: schedulerapi.OverlapSkip}.Encode())
 	later := timer
 	later.Key.ActorType, later.Key.ActorID = "dapr.internal.default.shop.delayed", "bus/carts"
 	var file bytes.Buffer

@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 // callTimeout is the limit for one call. Deleting a million jobs is one call.
@@ -110,7 +109,7 @@ type Job struct {
 	Next     *time.Time `json:"next"`
 	Attempts uint32     `json:"attempts"`
 	// StartWorkflow is left out for a job that calls its app.
-	StartWorkflow *schedulerext.StartWorkflow `json:"startWorkflow,omitempty"`
+	StartWorkflow *schedulerapi.StartWorkflow `json:"startWorkflow,omitempty"`
 }
 
 func jobOf(r schedulerapi.Record) Job {
@@ -120,7 +119,7 @@ func jobOf(r schedulerapi.Record) Job {
 		}
 		return &t
 	}
-	workflow, _ := schedulerext.WorkflowOf(r.Job) // the scheduler has checked it
+	workflow, _ := schedulerapi.WorkflowOf(r.Job) // the scheduler has checked it
 	return Job{
 		Namespace: r.Key.Namespace, Name: Name(r.Key), Begin: r.Begin, Expiration: optional(r.Expiration),
 		Schedule: r.Job.Schedule, DueTime: r.Job.DueTime, TTL: r.Job.Ttl, Repeats: r.Job.Repeats,

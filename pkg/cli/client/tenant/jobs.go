@@ -22,7 +22,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/protofield"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
@@ -232,7 +231,7 @@ func (j jobs) listJobs(ctx context.Context, c sidecarapi.Client, app string, s *
 			Job: &schedulerv1.Job{Schedule: job.Schedule, DueTime: job.DueTime, Ttl: job.TTL, Repeats: job.Repeats},
 		}
 		if job.StartWorkflow != nil {
-			schedulerext.SetWorkflow(records[i].Job, job.StartWorkflow.Encode())
+			schedulerapi.SetWorkflow(records[i].Job, job.StartWorkflow.Encode())
 		}
 	}
 	s.add(app, records)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -46,7 +45,7 @@ func (c *Client) promote(ctx context.Context, pod *corev1.Pod) error {
 		return err
 	}
 	defer stop()
-	switch err := schedulerext.Promote(ctx, conn); {
+	switch err := schedulerapi.Promote(ctx, conn); {
 	case err == nil:
 		return nil
 	case capability.Recovery.Missing(err):

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -50,14 +50,14 @@ func AddDemand(ctx context.Context, apps []App, namespace string, connect Schedu
 		return err
 	}
 	defer stop()
-	listed, err := schedulerext.ListDemand(ctx, conn, namespace)
+	listed, err := schedulerapi.ListDemand(ctx, conn, namespace)
 	if capability.Demand.Missing(err) {
 		return errors.New(`the scheduler is too old to report it: run "dapr upgrade -k"`)
 	}
 	if err != nil {
 		return fmt.Errorf("ask the scheduler: %s", status.Convert(err).Message())
 	}
-	known := make(map[name]schedulerext.AppDemand, len(listed))
+	known := make(map[name]schedulerapi.AppDemand, len(listed))
 	for _, d := range listed {
 		known[name{d.Namespace, d.AppID}] = d
 	}

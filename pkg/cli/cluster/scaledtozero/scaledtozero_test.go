@@ -12,24 +12,24 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 var now = time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 
 type listed struct {
-	schedulerext.DemandServer
-	apps []schedulerext.AppDemand
+	schedulerapi.DemandServer
+	apps []schedulerapi.AppDemand
 }
 
-func (l listed) List(context.Context, string) ([]schedulerext.AppDemand, error) { return l.apps, nil }
+func (l listed) List(context.Context, string) ([]schedulerapi.AppDemand, error) { return l.apps, nil }
 
 // schedulerOf returns a scheduler that lists the apps. Without any, it is one of an earlier release.
-func schedulerOf(t *testing.T, apps ...schedulerext.AppDemand) scaledtozero.Scheduler {
+func schedulerOf(t *testing.T, apps ...schedulerapi.AppDemand) scaledtozero.Scheduler {
 	t.Helper()
 	server := grpc.NewServer()
 	if len(apps) > 0 {
-		schedulerext.RegisterDemand(server, listed{apps: apps})
+		schedulerapi.RegisterDemand(server, listed{apps: apps})
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -46,7 +46,7 @@ func TestAddDemand(t *testing.T) {
 	require.ErrorContains(t, scaledtozero.AddDemand(t.Context(), apps, "", schedulerOf(t)), "too old")
 	assert.Nil(t, apps[0].Demand)
 
-	mail := schedulerext.AppDemand{Namespace: "shop", AppID: "mail", Waiting: 2, Held: 3, Since: now, NextDue: now.Add(time.Hour), Watched: true}
+	mail := schedulerapi.AppDemand{Namespace: "shop", AppID: "mail", Waiting: 2, Held: 3, Since: now, NextDue: now.Add(time.Hour), Watched: true}
 	require.NoError(t, scaledtozero.AddDemand(t.Context(), apps, "", schedulerOf(t, mail)))
 	assert.Equal(t, &scaledtozero.Demand{Due: 2, Held: 3, Since: now, NextDue: now.Add(time.Hour), Watched: true}, apps[0].Demand)
 	assert.Equal(t, &scaledtozero.Demand{}, apps[1].Demand)

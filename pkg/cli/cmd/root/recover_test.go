@@ -21,7 +21,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // withSchedulers returns a person whose cluster has a pending pod of the scheduler, and then a running one for each
@@ -37,7 +37,7 @@ func withSchedulers(t *testing.T, handlers ...func(context.Context) error) *pers
 		require.NoError(t, err)
 		server := grpc.NewServer()
 		if promote != nil {
-			schedulerext.RegisterReplica(server, promote)
+			schedulerapi.RegisterReplica(server, promote)
 		}
 		go server.Serve(l)
 		t.Cleanup(server.Stop)

@@ -21,7 +21,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
@@ -111,7 +110,7 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 		if err != nil {
 			return nil, fmt.Errorf("--scheduler-address %s: %w", address, err)
 		}
-		return remote{schedulerapi.NewAdminClient(conn), conn, schedulerext.ScopedApp{Namespace: namespace, AppID: id.AppID}}, nil
+		return remote{schedulerapi.NewAdminClient(conn), conn, schedulerapi.ScopedApp{Namespace: namespace, AppID: id.AppID}}, nil
 	}
 	r := &runner{dir: dir(o.dir), times: times, keep: o.keep, connect: connect, log: p.Log, metrics: newMetrics(p.Metrics)}
 	if err := r.prepare(); err != nil {
@@ -137,11 +136,11 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 type remote struct {
 	schedulerapi.Admin
 	conn *grpc.ClientConn
-	self schedulerext.ScopedApp
+	self schedulerapi.ScopedApp
 }
 
 func (r remote) Created(ctx context.Context) (time.Time, error) {
-	state, err := schedulerext.CheckRecovery(ctx, r.conn, r.self)
+	state, err := schedulerapi.CheckRecovery(ctx, r.conn, r.self)
 	return cmp.Or(state.Founded, state.Created), err
 }
 

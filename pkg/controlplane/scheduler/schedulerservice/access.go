@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -82,14 +81,14 @@ func (r *router) isBackup(ctx context.Context) bool {
 // guardAdmin keeps apps from the admin calls, which the public port has only for replicas that forward them. The
 // backup may list jobs, and nothing else.
 func (r *router) guardAdmin(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	service := schedulerext.ServiceOf(info.FullMethod)
-	if service != schedulerext.AdminService && service != schedulerext.DemandService {
+	service := schedulerapi.ServiceOf(info.FullMethod)
+	if service != schedulerapi.AdminService && service != schedulerapi.DemandService {
 		return handler(ctx, req)
 	}
 	if r.forFormerLeader(ctx) {
 		return nil, errLeaderChanged
 	}
-	permitted := r.fromReplica(ctx) || info.FullMethod == schedulerext.AdminList.FullName() && r.isBackup(ctx)
+	permitted := r.fromReplica(ctx) || info.FullMethod == schedulerapi.AdminList.FullName() && r.isBackup(ctx)
 	if !permitted {
 		return nil, status.Error(codes.PermissionDenied, "the jobs of all apps are only on the scheduler's --admin-port, on its loopback")
 	}

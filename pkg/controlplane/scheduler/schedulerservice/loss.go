@@ -21,7 +21,7 @@ type configMap struct {
 	Data map[string]string `json:"data"`
 }
 
-// promote serves schedulerext.Promote.
+// promote serves schedulerapi.Promote.
 func (r *replica) promote(ctx context.Context) error {
 	if r.etcd == nil {
 		return status.Error(codes.FailedPrecondition, "it keeps the jobs in PostgreSQL")

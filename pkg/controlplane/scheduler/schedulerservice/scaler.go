@@ -9,7 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 // maxScalerConnections keeps the clients of the scaler, who need no certificate, from using up the file descriptors.
@@ -23,14 +23,14 @@ func (r *replica) serveScaler(ctx context.Context, l net.Listener) error {
 }
 
 // askLeader is an scaling.Source.
-func (r *replica) askLeader(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
+func (r *replica) askLeader(ctx context.Context, q schedulerapi.DemandQuery) (schedulerapi.DemandState, error) {
 	route, err := r.router.find(ctx)
 	if err != nil {
-		return schedulerext.DemandState{}, err
+		return schedulerapi.DemandState{}, err
 	}
 	if route.isLocal() {
 		return r.engine.Demand().Get(ctx, q)
 	}
-	state, err := schedulerext.GetDemand(onBehalf(ctx, route.leader), route.conn, q)
+	state, err := schedulerapi.GetDemand(onBehalf(ctx, route.leader), route.conn, q)
 	return state, route.explain(err)
 }

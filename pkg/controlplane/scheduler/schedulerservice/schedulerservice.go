@@ -31,7 +31,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -191,20 +190,20 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	r.engine.RegisterEntries(public)
 	schedulerapi.RegisterNotes(public, r.store, r.router.authorize, r.engine)
 	scaling.RegisterWakeup(public, r.store, r.router.authorize, r.engine.Watched)
-	schedulerext.RegisterReports(public, r.engine.Demand())
-	schedulerext.RegisterDemand(public, r.engine.Demand())
+	schedulerapi.RegisterReports(public, r.engine.Demand())
+	schedulerapi.RegisterDemand(public, r.engine.Demand())
 
 	toLeader := func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-		if schedulerext.ServiceOf(info.FullMethod) == schedulerext.ReplicaService {
+		if schedulerapi.ServiceOf(info.FullMethod) == schedulerapi.ReplicaService {
 			return handler(ctx, req)
 		}
 		r.router.awaitLeader(ctx) // unlike a sidecar, a command does not repeat its call
 		return r.router.unary(ctx, req, info, handler)
 	}
 	admin = grpc.NewServer(append(scheduler.ServerOptions(), grpc.UnaryInterceptor(toLeader))...)
-	schedulerext.RegisterReplica(admin, r.promote)
+	schedulerapi.RegisterReplica(admin, r.promote)
 	schedulerapi.RegisterAdmin(admin, r.engine.Admin())
-	schedulerext.RegisterDemand(admin, r.engine.Demand())
+	schedulerapi.RegisterDemand(admin, r.engine.Demand())
 	return public, admin
 }
 

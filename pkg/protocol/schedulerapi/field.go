@@ -1,4 +1,4 @@
-package schedulerext
+package schedulerapi
 
 import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
@@ -20,14 +20,14 @@ func (f field) find(message proto.Message) []byte {
 	return protofield.FindUnknown(message, fields[f].number, fields[f].kind)
 }
 
-// SetCollapse makes a job fire once for all the firings that it has missed.
+// SetCollapse makes a job fire once for all the firings that it has missed. Dapr's scheduler ignores that.
 func SetCollapse(job *schedulerv1.Job) {
 	if !Collapses(job) {
 		collapseField.add(job, protowire.AppendVarint(nil, 1))
 	}
 }
 
-// Collapses reports whether SetCollapse was called for a job.
+// Collapses reports whether SetCollapse was called for a job, also one from GetJob or ListJobs.
 func Collapses(job *schedulerv1.Job) bool { return collapseField.find(job) != nil }
 
 // SetOptional marks the request for a job that its sender can do without. The scheduler refuses it with ResourceExhausted

@@ -1,4 +1,4 @@
-package schedulerext
+package schedulerapi
 
 import (
 	"context"

@@ -1,16 +1,17 @@
-// Package schedulerext has our extensions of Dapr's scheduler protocol: fields, enum values and gRPC services. This file
-// lists them all, and the other files have their messages and calls. Only the messages of AdminService are elsewhere, in
-// the public package schedulerapi, and those of EntriesService, in statetransfer.
-//
-// The numbers and names are stored and sent to other releases, so they never change. A program that does not know a
-// field ignores it, and one that does not know a service responds with Unimplemented.
-package schedulerext
+package schedulerapi
 
 import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
+
+// This file has our extensions of Dapr's scheduler protocol: fields, enum values and gRPC services. This file
+// lists them all, and the other files have their messages and calls. Only the messages of AdminService are elsewhere, in
+// the public package schedulerapi, and those of EntriesService, in statetransfer.
+//
+// The numbers and names are stored and sent to other releases, so they never change. A program that does not know a
+// field ignores it, and one that does not know a service responds with Unimplemented.
 
 // A field is an index of fields.
 type field int

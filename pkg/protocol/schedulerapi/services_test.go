@@ -1,4 +1,4 @@
-package schedulerext_test
+package schedulerapi_test
 
 import (
 	"testing"
@@ -8,18 +8,17 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/scaling"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
 )
 
 func TestMethodsNeverChange(t *testing.T) {
 	server := grpc.NewServer()
 	defer server.Stop()
-	demand := struct{ schedulerext.DemandServer }{}
+	demand := struct{ schedulerapi.DemandServer }{}
 	schedulerapi.RegisterAdmin(server, schedulerapi.NewAdminClient(nil))
-	schedulerext.RegisterPermits(server, nil)
-	schedulerext.RegisterDemand(server, demand)
-	schedulerext.RegisterReports(server, demand)
-	schedulerext.RegisterReplica(server, nil)
+	schedulerapi.RegisterPermits(server, nil)
+	schedulerapi.RegisterDemand(server, demand)
+	schedulerapi.RegisterReports(server, demand)
+	schedulerapi.RegisterReplica(server, nil)
 	scaling.RegisterWakeup(server, nil, nil, nil)
 	schedulerapi.RegisterNotes(server, nil, nil, nil)
 
@@ -28,7 +27,7 @@ func TestMethodsNeverChange(t *testing.T) {
 		for _, method := range info.Methods {
 			fullName := "/" + service + "/" + method.Name
 			streams[fullName] = method.IsServerStream
-			assert.Equal(t, service, schedulerext.ServiceOf(fullName))
+			assert.Equal(t, service, schedulerapi.ServiceOf(fullName))
 		}
 	}
 	assert.Equal(t, map[string]bool{
@@ -46,5 +45,5 @@ func TestMethodsNeverChange(t *testing.T) {
 		"/dapr.scheduler.recovery.v1.Recovery/Done":   false,
 		"/dapr.scheduler.recovery.v1.Replica/Promote": false,
 	}, streams)
-	assert.Equal(t, "/dapr.scheduler.admin.v1.Admin/List", schedulerext.AdminList.FullName())
+	assert.Equal(t, "/dapr.scheduler.admin.v1.Admin/List", schedulerapi.AdminList.FullName())
 }

@@ -1,11 +1,11 @@
-package schedulerext_test
+package schedulerapi_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 func FuzzCutScope(f *testing.F) {
@@ -13,10 +13,10 @@ func FuzzCutScope(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
-		rest, found := schedulerext.CutScope(name)
+		rest, found := schedulerapi.CutScope(name)
 		require.Len(t, rest+found, len(name))
 		for _, actorType := range []string{"A" + name, "dapr.internal.default.shop." + name} {
-			rest, found = schedulerext.CutScope(schedulerext.AddScope(actorType, ".store-abcd2345"))
+			rest, found = schedulerapi.CutScope(schedulerapi.AddScope(actorType, ".store-abcd2345"))
 			require.Equal(t, actorType, rest)
 			require.Equal(t, ".store-abcd2345", found)
 		}
