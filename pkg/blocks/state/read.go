@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -21,7 +21,7 @@ func (b *Block) Get(ctx context.Context, storeName string, r GetRequest) (Item, 
 	}
 	defer open.Release()
 	item, err := open.Component.Get(ctx, r)
-	if b.hooks != nil && r.Metadata[stateexpiry.AskKey] != "" { // the request comes from a CLI command, which shows virtual time
+	if b.hooks != nil && r.Metadata[stateapi.AskExpiryKey] != "" { // the request comes from a CLI command, which shows virtual time
 		if at, failure := time.Parse(time.RFC3339, item.Metadata[contrib.GetRespMetaKeyTTLExpireTime]); failure == nil {
 			item.Metadata[contrib.GetRespMetaKeyTTLExpireTime] = b.hooks.Now().Add(time.Until(at)).Round(time.Second).UTC().Format(time.RFC3339)
 		}

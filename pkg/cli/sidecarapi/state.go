@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // ErrConflict means that a key does not have the etag that a write or a deletion demands, or that a key to create exists.
@@ -69,7 +69,7 @@ func (c Client) StateKeys(ctx context.Context, store, prefix, token string, limi
 
 // GetState reads a key. Data and ETag are empty if it has no value.
 func (c Client) GetState(ctx context.Context, store, key string) (StateValue, error) {
-	res, err := c.call(ctx, request{method: http.MethodGet, path: keyPath(store, key) + "?metadata." + stateexpiry.AskKey + "=true", group: "state"}, nil)
+	res, err := c.call(ctx, request{method: http.MethodGet, path: keyPath(store, key) + "?metadata." + stateapi.AskExpiryKey + "=true", group: "state"}, nil)
 	return StateValue{Key: key, Data: res.body, ETag: res.header.Get("Etag"), Expires: res.header.Get("metadata.ttlExpireTime")}, err
 }
 

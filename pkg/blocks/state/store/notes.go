@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // A note is a row that describes the app's part of a table. Notes are not encrypted, listed, queried or exported. The
@@ -56,7 +56,7 @@ func (s *Store) ReadNote(ctx context.Context, name string) (Item, error) {
 	view.Prefix, view.Cipher, view.nested = "", nil, true
 	metadata := partitionOf(&row)
 	if !s.FitsActors() { // This marks a raw read, for which Cassandra does not need all replicas.
-		metadata = map[string]string{stateexpiry.AskKey: "true"}
+		metadata = map[string]string{stateapi.AskExpiryKey: "true"}
 	}
 	item, err := view.Get(ctx, GetRequest{Key: row.Key, Consistency: contrib.Strong, Metadata: metadata})
 	item.Data = NoteText(item.Data)

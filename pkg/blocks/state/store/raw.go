@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // This file reads and writes rows by their whole keys, without encryption.
@@ -31,7 +31,7 @@ func (s *Store) ReadRaw(ctx context.Context, keys []driver.Row) ([]*driver.Row, 
 
 // readRawWith is ReadRaw with more metadata for the driver.
 func (s *Store) readRawWith(ctx context.Context, keys []driver.Row, metadata map[string]string) ([]*driver.Row, error) {
-	shared := map[string]string{stateexpiry.AskKey: "true"}
+	shared := map[string]string{stateapi.AskExpiryKey: "true"}
 	maps.Copy(shared, metadata)
 	reads := make([]rawRead, len(keys))
 	for i := range keys {

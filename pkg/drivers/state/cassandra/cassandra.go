@@ -21,7 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -110,7 +110,7 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 		now      time.Time
 	)
 	strong := gocql.All
-	if r.Metadata[stateexpiry.AskKey] != "" {
+	if r.Metadata[stateapi.AskExpiryKey] != "" {
 		strong = s.completeRead
 	}
 	read := func(q *gocql.Query) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // The service ignores the time to live of a document unless its container has one. The store then skips expired
@@ -40,7 +40,7 @@ func (s *store) removeExpired(ctx context.Context, key, partition string) bool {
 // metadataOf returns the metadata of a read. A request that asks for the expiry also gets the one that the document
 // inherits from its container.
 func (s *store) metadataOf(d document, r *state.GetRequest) map[string]string {
-	if inherited := s.defaultTTL.Load(); inherited != nil && d.TTL == nil && r.Metadata[stateexpiry.AskKey] != "" {
+	if inherited := s.defaultTTL.Load(); inherited != nil && d.TTL == nil && r.Metadata[stateapi.AskExpiryKey] != "" {
 		d.TTL = new(int64(*inherited))
 	}
 	return d.metadata()

@@ -9,7 +9,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // itemOptions returns the options for a consistency. A request can only ask for less than the account has, so a strong
@@ -50,7 +50,7 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 //
 // Exports and imports, which ask for the expiry, must not take the document of another partition for the requested one.
 func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
-	exact := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
+	exact := len(r) > 0 && r[0].Metadata[stateapi.AskExpiryKey] != ""
 	if len(r) == 1 && !exact {
 		return state.DoBulkGet(ctx, r, o, s.Get)
 	}

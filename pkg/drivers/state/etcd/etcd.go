@@ -38,7 +38,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -170,12 +170,12 @@ func (s *Store) decode(ctx context.Context, r *state.GetRequest, found []*mvccpb
 	etag := strconv.FormatInt(kv.ModRevision, 10)
 	if s.plain {
 		response := &state.GetResponse{Data: kv.Value, ETag: &etag}
-		if kv.Lease != 0 && r.Metadata[stateexpiry.AskKey] != "" {
+		if kv.Lease != 0 && r.Metadata[stateapi.AskExpiryKey] != "" {
 			lease, err := s.client.TimeToLive(ctx, clientv3.LeaseID(kv.Lease))
 			if err != nil {
 				return nil, fmt.Errorf("etcd: read the time to live: %w", err)
 			}
-			response.Metadata = stateexpiry.In(time.Duration(lease.TTL) * time.Second)
+			response.Metadata = stateapi.ExpiryIn(time.Duration(lease.TTL) * time.Second)
 		}
 		return response, nil
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // BulkGet implements state.BulkStore. Unlike Get, it reports the expiry to a request that asks, and fails on an old
@@ -18,7 +18,7 @@ import (
 func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
 	return state.DoBulkGet(ctx, r, o, func(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
 		response, err := s.Get(ctx, r)
-		if err != nil || len(response.Data) == 0 || r.Metadata[stateexpiry.AskKey] == "" {
+		if err != nil || len(response.Data) == 0 || r.Metadata[stateapi.AskExpiryKey] == "" {
 			return response, err
 		}
 		return response, s.connected.Do(ctx, mayBeLost, func(d *servers) error { return d.addExpiry(ctx, r.Key, response) })
@@ -45,7 +45,7 @@ func (s *servers) addExpiry(ctx context.Context, key string, response *state.Get
 			return fmt.Errorf("%s responds %.100q when asked for an expiry: use memcached 1.6 or later, without a proxy", server, lines.Text())
 		}
 		if seconds >= 0 {
-			response.Metadata = stateexpiry.In(time.Duration(seconds) * time.Second)
+			response.Metadata = stateapi.ExpiryIn(time.Duration(seconds) * time.Second)
 		}
 		return nil
 	})

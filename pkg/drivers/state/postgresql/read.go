@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 func scanRow(row pgx.CollectableRow) (r sqlstate.Row, err error) {
@@ -86,7 +86,7 @@ func (s *store) bulkRows(ctx context.Context, r []state.GetRequest) ([]sqlstate.
 	query := s.sql.selectRows + " AND key = ANY($1::text[])"
 	// A prepared statement would keep the plan for a nearly empty table, a full scan, while an import fills that table.
 	// The unnamed statement is parsed and executed in one round trip, because a pooler can change the session after each.
-	ofCommand := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
+	ofCommand := len(r) > 0 && r[0].Metadata[stateapi.AskExpiryKey] != ""
 	if ofCommand && s.pool.CachesStatements() {
 		return collectAlone(ctx, s, scanRow, query, pgx.QueryExecModeCacheDescribe, keys)
 	}

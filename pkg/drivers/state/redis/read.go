@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 var errForeign = errors.New("another program wrote it")
@@ -26,7 +26,7 @@ func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 			return nil, err
 		}
 	}
-	if s.pipeline != nil && !s.wantsJSON(r) && r.Metadata[stateexpiry.AskKey] == "" {
+	if s.pipeline != nil && !s.wantsJSON(r) && r.Metadata[stateapi.AskExpiryKey] == "" {
 		found, err := s.pipeline.get(ctx, r.Key)
 		_, refused := rueidis.IsRedisErr(err)        // it is if the key has no hash but a string, for example
 		interrupted := errors.Is(err, net.ErrClosed) // a refused write closes the shared connection
@@ -94,7 +94,7 @@ func (s *Store) readAll(ctx context.Context, requests []state.GetRequest) []read
 		pipe := s.client.Pipeline()
 		for _, i := range open {
 			reads[i].decode = reads[i].formats[0](ctx, pipe, requests[i].Key)
-			if requests[i].Metadata[stateexpiry.AskKey] != "" {
+			if requests[i].Metadata[stateapi.AskExpiryKey] != "" {
 				reads[i].left = pipe.PTTL(ctx, requests[i].Key)
 			}
 		}
@@ -128,7 +128,7 @@ func (r *reading) result() (*state.GetResponse, error) {
 	case left == missing: // it has just expired, and must not look like a value that stays
 		return new(state.GetResponse), nil
 	case left >= 0:
-		found.Metadata = stateexpiry.In(left)
+		found.Metadata = stateapi.ExpiryIn(left)
 	}
 	return found, nil
 }

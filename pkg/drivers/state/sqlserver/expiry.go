@@ -8,7 +8,7 @@ import (
 
 	"github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // expiryCorrector returns a function that corrects the expiry in the metadata of a response, if the request asks for it.
@@ -22,7 +22,7 @@ func (s *store) expiryCorrector(ctx context.Context, r *state.GetRequest) func(m
 	})
 	return func(metadata map[string]string) error {
 		text := metadata[state.GetRespMetaKeyTTLExpireTime]
-		if text == "" || r.Metadata[stateexpiry.AskKey] == "" {
+		if text == "" || r.Metadata[stateapi.AskExpiryKey] == "" {
 			return nil
 		}
 		local, err := time.Parse(time.RFC3339, text)

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -69,7 +69,7 @@ func (s *suite) reencryption(t *testing.T) {
 		noError(t, former.block.TransactActorKeys(t.Context(), "cart", "1", []state.Operation{upsert("items", `1`, state.Condition{})}))
 	}
 	expiry := func(key string) time.Time {
-		item, err := current.block.Get(t.Context(), s.store, state.GetRequest{Key: key, Metadata: map[string]string{stateexpiry.AskKey: "true"}})
+		item, err := current.block.Get(t.Context(), s.store, state.GetRequest{Key: key, Metadata: map[string]string{stateapi.AskExpiryKey: "true"}})
 		noError(t, err)
 		at, _ := time.Parse(time.RFC3339, item.Metadata["ttlExpireTime"])
 		return at

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -49,7 +49,7 @@ func (s *suite) timeToLive(t *testing.T) {
 		noError(t, s.trySave(t, "ttl-told", `1`, ttl("100")))
 		s.save(t, "ttl-none", `1`)
 		expires := func(key string) string {
-			item, err := s.block.Get(t.Context(), s.store, state.GetRequest{Key: key, Metadata: map[string]string{stateexpiry.AskKey: "true"}})
+			item, err := s.block.Get(t.Context(), s.store, state.GetRequest{Key: key, Metadata: map[string]string{stateapi.AskExpiryKey: "true"}})
 			noError(t, err)
 			return item.Metadata["ttlExpireTime"]
 		}
