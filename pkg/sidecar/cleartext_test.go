@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 const storeWithKey = `
@@ -56,10 +56,10 @@ func TestClearTextOpensAfterTheKeyIsCorrected(t *testing.T) {
 			require.NoError(t, r.stop())
 
 			r = start("{name: primaryEncryptionKey, secretKeyRef: {name: key}}", "dapr initialized")
-			_, body = r.call("GET", keyusage.Path, "")
+			_, body = r.call("GET", stateapi.KeyUsagePath, "")
 			id := regexp.MustCompile(`"id":"(\w+)"`).FindStringSubmatch(body)
 			require.NotNil(t, id, body)
-			_, body = r.call("POST", keyusage.ReencryptPath, fmt.Sprintf(`{"store": "store", "keyId": %q, "actors": %q}`, id[1], keyusage.ActorsUnset))
+			_, body = r.call("POST", stateapi.ReencryptPath, fmt.Sprintf(`{"store": "store", "keyId": %q, "actors": %q}`, id[1], stateapi.ActorsUnset))
 			require.Contains(t, body, `"rewritten":1`)
 			_, body = r.call("GET", "/v1.0/state/store/card", "")
 			require.JSONEq(t, `"private"`, body)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
@@ -115,9 +115,9 @@ func TestRowsOfActorsOutlastSettingsAndKeys(t *testing.T) {
 	assert.Equal(t, "1", string(get(t, off, "s", "own").Data))
 
 	lacking := newBlock(t, actorStore(t, "true", key32, key16+" "+strings.Repeat("d4", 32)))
-	var usage []keyusage.Store
-	require.NoError(t, json.Unmarshal(call(t, lacking, http.MethodGet, keyusage.Path+"?count=true", "").Body.Bytes(), &usage))
-	require.Equal(t, &keyusage.Count{Rows: 4, Clear: 1, Complete: true}, usage[0].Count)
+	var usage []stateapi.StoreKeys
+	require.NoError(t, json.Unmarshal(call(t, lacking, http.MethodGet, stateapi.KeyUsagePath+"?count=true", "").Body.Bytes(), &usage))
+	require.Equal(t, &stateapi.KeyCount{Rows: 4, Clear: 1, Complete: true}, usage[0].Count)
 	rows := map[string]int{}
 	for _, key := range usage[0].Keys {
 		rows[key.Setting] = key.Rows

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -40,9 +40,9 @@ func (b *Block) Routes() []httpapi.Route {
 	keys.Version = "v1alpha1"
 	saveBytes := route([]string{http.MethodPut}, "/v1.0-alpha1/state/{store}/bytes", "SaveStateBytes", named(b.saveBytes))
 	saveBytes.Version, saveBytes.Extends = "v1alpha1", "v1"
-	keyUsage := route(get, keyusage.Path, "GetEncryptionKeyUsage", b.rekey.ServeKeyUsage)
+	keyUsage := route(get, stateapi.KeyUsagePath, "GetEncryptionKeyUsage", b.rekey.ServeKeyUsage)
 	keyUsage.Version, keyUsage.Extends, keyUsage.YieldsToApp = "v1alpha1", "v1", true
-	reencrypt := route([]string{http.MethodPost}, keyusage.ReencryptPath, "ReencryptState", b.rekey.ServeReencrypt)
+	reencrypt := route([]string{http.MethodPost}, stateapi.ReencryptPath, "ReencryptState", b.rekey.ServeReencrypt)
 	reencrypt.Version, reencrypt.Extends, reencrypt.YieldsToApp = "v1alpha1", "v1", true
 	return []httpapi.Route{
 		route(get, "/v1.0/state/{store}/{key}", "GetState", named(b.get)),

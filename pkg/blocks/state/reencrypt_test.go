@@ -16,18 +16,18 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	workflowrecord "github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
-func census(t *testing.T, b *state.Block) keyusage.Store {
+func census(t *testing.T, b *state.Block) stateapi.StoreKeys {
 	t.Helper()
-	var usage []keyusage.Store
-	require.NoError(t, json.Unmarshal(call(t, b, http.MethodGet, keyusage.Path+"?count=true", "").Body.Bytes(), &usage))
+	var usage []stateapi.StoreKeys
+	require.NoError(t, json.Unmarshal(call(t, b, http.MethodGet, stateapi.KeyUsagePath+"?count=true", "").Body.Bytes(), &usage))
 	return usage[0]
 }
 
 // reencrypt returns the last line of the response, or a refusal as its Error.
-func reencrypt(t *testing.T, b *state.Block, r keyusage.Request) (last keyusage.Progress) {
+func reencrypt(t *testing.T, b *state.Block, r stateapi.ReencryptRequest) (last stateapi.ReencryptProgress) {
 	t.Helper()
 	usage := census(t, b)
 	r.Store, r.Actors, r.NoPause = usage.Name, usage.Actors, true
@@ -36,9 +36,9 @@ func reencrypt(t *testing.T, b *state.Block, r keyusage.Request) (last keyusage.
 	}
 	body, err := json.Marshal(r)
 	require.NoError(t, err)
-	response := call(t, b, http.MethodPost, keyusage.ReencryptPath, string(body))
+	response := call(t, b, http.MethodPost, stateapi.ReencryptPath, string(body))
 	if response.Code != http.StatusOK {
-		return keyusage.Progress{Error: response.Body.String()}
+		return stateapi.ReencryptProgress{Error: response.Body.String()}
 	}
 	for line := range bytes.Lines(response.Body.Bytes()) {
 		require.NoError(t, json.Unmarshal(line, &last))
@@ -71,16 +71,16 @@ func TestReencryptionNeverEncryptsTwice(t *testing.T) {
 	assert.Equal(t, 3, count.Unreadable.Rows)
 	assert.Equal(t, 5, count.Unencrypted.Rows)
 	for _, rewritten := range []int{len(values), 0} {
-		result := reencrypt(t, b, keyusage.Request{})
+		result := reencrypt(t, b, stateapi.ReencryptRequest{})
 		assert.Equal(t, rewritten, result.Rewritten)
-		assert.Equal(t, 4, result.Left[keyusage.Unreadable].Rows)
-		assert.Equal(t, keyusage.Left{Rows: 1, Example: "app||truncated"}, result.Left[keyusage.Ambiguous])
+		assert.Equal(t, 4, result.Left[stateapi.LeftUnreadable].Rows)
+		assert.Equal(t, stateapi.LeftRow{Rows: 1, Example: "app||truncated"}, result.Left[stateapi.LeftAmbiguous])
 	}
 	assert.Subset(t, d.rows, unreadable)
 	for key, value := range values {
 		assert.Equal(t, value, string(get(t, b, "s", key).Data))
 	}
-	assert.Equal(t, 1, reencrypt(t, b, keyusage.Request{AssumeClear: true}).Rewritten)
+	assert.Equal(t, 1, reencrypt(t, b, stateapi.ReencryptRequest{AssumeClear: true}).Rewritten)
 }
 
 func TestReencryptionYieldsToAConcurrentChange(t *testing.T) {
@@ -95,7 +95,7 @@ func TestReencryptionYieldsToAConcurrentChange(t *testing.T) {
 			}
 			return former.Save(t.Context(), "s", []state.SaveRequest{{Key: "k", Value: []byte(want)}})
 		}
-		assert.Empty(t, reencrypt(t, newBlock(t, actorStore(t, "true", key32, key16)), keyusage.Request{}).Left)
+		assert.Empty(t, reencrypt(t, newBlock(t, actorStore(t, "true", key32, key16)), stateapi.ReencryptRequest{}).Left)
 		assert.Equal(t, want, string(get(t, newBlock(t, actorStore(t, "true", key32, "")), "s", "k").Data))
 	}
 }
@@ -112,18 +112,18 @@ func TestReencryptionTurnsActorsOnAndOff(t *testing.T) {
 	original := maps.Clone(d.rows)
 
 	d.beforeWrite = func() error { return errors.New("the disk is full") }
-	left := reencrypt(t, on, keyusage.Request{}).Left
-	assert.Contains(t, left[keyusage.Failed].Error, "the disk is full")
-	assert.Equal(t, 1, left[keyusage.Blocked].Rows, "a history waits for the mark")
+	left := reencrypt(t, on, stateapi.ReencryptRequest{}).Left
+	assert.Contains(t, left[stateapi.LeftFailed].Error, "the disk is full")
+	assert.Equal(t, 1, left[stateapi.LeftBlocked].Rows, "a history waits for the mark")
 	d.beforeWrite = nil
 
-	assert.Equal(t, keyusage.Totals{Read: 6, Rewritten: 4}, reencrypt(t, on, keyusage.Request{}).Totals)
+	assert.Equal(t, stateapi.ReencryptTotals{Read: 6, Rewritten: 4}, reencrypt(t, on, stateapi.ReencryptRequest{}).ReencryptTotals)
 	assert.Equal(t, 3, census(t, on).Keys[0].Rows)
 	assert.Equal(t, "row", string(getRow(t, on, flows, tagged).Data))
-	assert.Zero(t, reencrypt(t, newBlock(t, actorStore(t, "", key32, "")), keyusage.Request{}).Rewritten, "a missing setting decrypts nothing")
-	assert.Zero(t, reencrypt(t, newBlock(t, actorStore(t, "false", key16, "")), keyusage.Request{}).Rewritten, "an unreadable history keeps the mark")
+	assert.Zero(t, reencrypt(t, newBlock(t, actorStore(t, "", key32, "")), stateapi.ReencryptRequest{}).Rewritten, "a missing setting decrypts nothing")
+	assert.Zero(t, reencrypt(t, newBlock(t, actorStore(t, "false", key16, "")), stateapi.ReencryptRequest{}).Rewritten, "an unreadable history keeps the mark")
 
-	assert.Empty(t, reencrypt(t, off, keyusage.Request{}).Left)
+	assert.Empty(t, reencrypt(t, off, stateapi.ReencryptRequest{}).Left)
 	assert.Equal(t, original, d.rows)
 }
 
@@ -136,7 +136,7 @@ func TestReencryptionSkipsTheValuesOfAnotherComponent(t *testing.T) {
 	b := newBlock(t, values, actors)
 	saveRaw(t, b, "k", "clear")
 	assert.Zero(t, census(t, b).Count.Unencrypted)
-	assert.Equal(t, 1, reencrypt(t, b, keyusage.Request{}).OfOtherStores)
+	assert.Equal(t, 1, reencrypt(t, b, stateapi.ReencryptRequest{}).OfOtherStores)
 	assert.Equal(t, "clear", d.rows["app||k"])
 }
 
@@ -146,11 +146,11 @@ func TestWhatStopsAReencryption(t *testing.T) {
 	spec.Metadata["keyPrefix"] = "name"
 	b := newBlock(t, spec)
 	saveRaw(t, b, "k", "1")
-	assert.Contains(t, reencrypt(t, b, keyusage.Request{}).Error, "add --shared")
-	assert.Contains(t, reencrypt(t, b, keyusage.Request{Shared: true, KeyID: strings.Repeat("0", 16)}).Error, "differs from that of the request")
-	assert.True(t, reencrypt(t, b, keyusage.Request{Shared: true}).Done)
+	assert.Contains(t, reencrypt(t, b, stateapi.ReencryptRequest{}).Error, "add --shared")
+	assert.Contains(t, reencrypt(t, b, stateapi.ReencryptRequest{Shared: true, KeyID: strings.Repeat("0", 16)}).Error, "differs from that of the request")
+	assert.True(t, reencrypt(t, b, stateapi.ReencryptRequest{Shared: true}).Done)
 	b.EndStreams()
-	assert.Contains(t, reencrypt(t, b, keyusage.Request{Shared: true}).Error, "shutting down")
+	assert.Contains(t, reencrypt(t, b, stateapi.ReencryptRequest{Shared: true}).Error, "shutting down")
 }
 
 func TestALoadedInstanceCommitsAfterReencryption(t *testing.T) {
@@ -165,10 +165,10 @@ func TestALoadedInstanceCommitsAfterReencryption(t *testing.T) {
 		outdated, err := records.Load(t.Context(), "1")
 		require.NoError(t, err)
 
-		require.Equal(t, len(loaded.Inbox)+1, reencrypt(t, b, keyusage.Request{}).Rewritten)
+		require.Equal(t, len(loaded.Inbox)+1, reencrypt(t, b, stateapi.ReencryptRequest{}).Rewritten)
 		require.NoError(t, records.Commit(t.Context(), loaded, change))
 		require.ErrorIs(t, records.Commit(t.Context(), outdated, change), workflowrecord.ErrConflict)
-		assert.Zero(t, reencrypt(t, b, keyusage.Request{}).Rewritten, "the commit has undone the change of the mark")
+		assert.Zero(t, reencrypt(t, b, stateapi.ReencryptRequest{}).Rewritten, "the commit has undone the change of the mark")
 	}
 }
 
@@ -178,6 +178,6 @@ func TestReencryptionLeavesTheIDOfTheOutboxInClearText(t *testing.T) {
 	saveRaw(t, newBlock(t, actorStore(t, "", "", "")), key, id)
 	b := newBlock(t, actorStore(t, "true", key32, ""))
 	assert.Zero(t, census(t, b).Count.Unencrypted.Rows)
-	assert.Zero(t, reencrypt(t, b, keyusage.Request{}).Rewritten)
+	assert.Zero(t, reencrypt(t, b, stateapi.ReencryptRequest{}).Rewritten)
 	assert.Equal(t, id, d.rows["app||"+key])
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -69,8 +69,8 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 			readers = append(readers, s)
 		}
 	}
-	ask := func(set sidecars.Set, count bool) [][]keyusage.Store {
-		all, errs := sidecars.AskEach(ctx, set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, count) })
+	ask := func(set sidecars.Set, count bool) [][]stateapi.StoreKeys {
+		all, errs := sidecars.AskEach(ctx, set, func(c sidecarapi.Client) ([]stateapi.StoreKeys, error) { return c.KeyUsage(ctx, count) })
 		for i, s := range set {
 			isStarting := s.Pod.Running() && !s.Pod.Ready()
 			switch {
@@ -78,7 +78,7 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 			case errs[i] != nil, isStarting:
 				all[i] = nil
 			default:
-				all[i] = []keyusage.Store{} // It is known to have no key.
+				all[i] = []stateapi.StoreKeys{} // It is known to have no key.
 			}
 		}
 		for _, e := range slices.DeleteFunc(errs, func(err error) bool { return err == nil }) {
@@ -89,7 +89,7 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 	}
 	ofOthers := ask(others, false)
 	for i, stores := range ask(readers, true) {
-		var replicas [][]keyusage.Store
+		var replicas [][]stateapi.StoreKeys
 		for j, other := range others {
 			if sameApp(readers[i])(other) {
 				replicas = append(replicas, ofOthers[j])
@@ -114,7 +114,7 @@ func readyFirst(a, b sidecars.Sidecar) int {
 
 // keyFindings describes one store of an app. replicas has the stores of each other replica, and nil for one that
 // could not tell them.
-func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (found []Finding) {
+func keyFindings(app string, s stateapi.StoreKeys, replicas [][]stateapi.StoreKeys) (found []Finding) {
 	where := "the store " + s.Name + " of " + app
 	if s.ActorsInClear {
 		found = append(found, warn("%s has an encryption key, but keeps actor state and workflow histories in clear text", where).
@@ -130,7 +130,7 @@ func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (fou
 		return found
 	}
 	for i, key := range s.Keys {
-		first := slices.IndexFunc(s.Keys, func(k keyusage.Key) bool { return k.ID == key.ID })
+		first := slices.IndexFunc(s.Keys, func(k stateapi.KeyUsage) bool { return k.ID == key.ID })
 		rows := quantity.Count(key.Rows, "row")
 		switch {
 		case i == 0 || key.Setting == "":
@@ -166,10 +166,10 @@ func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (fou
 }
 
 // compareReplicas returns a finding unless all other replicas are known to have the primary key of s.
-func compareReplicas(where string, s keyusage.Store, replicas [][]keyusage.Store) []Finding {
+func compareReplicas(where string, s stateapi.StoreKeys, replicas [][]stateapi.StoreKeys) []Finding {
 	const fix = `wait until all have reloaded the component, or restart them, and run "dapr doctor" again`
 	for _, stores := range replicas {
-		switch other, ok := keyusage.Find(stores, s.Name); {
+		switch other, ok := stateapi.FindStoreKeys(stores, s.Name); {
 		case stores == nil:
 			return []Finding{unchecked("encryption", info("not all replicas report a key for %s", where)).WithEffect("all keys may be needed").WithFix(fix)}
 		case !ok:
@@ -182,7 +182,7 @@ func compareReplicas(where string, s keyusage.Store, replicas [][]keyusage.Store
 }
 
 // unreadableFindings describes the rows that the app cannot read.
-func unreadableFindings(where string, s keyusage.Store) (found []Finding) {
+func unreadableFindings(where string, s stateapi.StoreKeys) (found []Finding) {
 	for _, key := range s.Keys {
 		if key.Setting == "" {
 			found = append(found, problem("%s lacks the key with the ID %s for %s, such as %s", where, key.ID, quantity.Count(key.Rows, "row"), key.Example).

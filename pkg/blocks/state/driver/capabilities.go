@@ -57,7 +57,7 @@ type Capabilities struct {
 	KeyFolder      KeyFolder
 	DocumentWriter DocumentWriter
 	HasPartitions  bool // one key can be in several partitions
-	// ComparesValues says that the driver takes the metadata keyusage.ExpectedValue. No other driver gets it, because a
+	// ComparesValues says that the driver takes the metadata stateapi.ExpectedValue. No other driver gets it, because a
 	// driver may store a request's metadata with the row.
 	ComparesValues bool
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
@@ -26,15 +26,15 @@ type census struct {
 	done chan struct{}
 
 	mu    sync.Mutex
-	keys  []keyusage.Key
-	count keyusage.Count
+	keys  []stateapi.KeyUsage
+	count stateapi.KeyCount
 }
 
-// ServeKeyUsage handles a request for keyusage.Path.
+// ServeKeyUsage handles a request for stateapi.KeyUsagePath.
 func (svc *Service) ServeKeyUsage(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), censusWait)
 	defer cancel()
-	all := []keyusage.Store{}
+	all := []stateapi.StoreKeys{}
 	for _, name := range svc.stores.Names() {
 		s, release, err := svc.stores.Acquire(name)
 		if err != nil {
@@ -44,13 +44,13 @@ func (svc *Service) ServeKeyUsage(w http.ResponseWriter, r *http.Request) error 
 		if s.Cipher == nil {
 			continue
 		}
-		usage := keyusage.Store{Name: name, ActorsInClear: s.Sealer.Forgotten, Actors: s.ActorsSetting(), Shared: s.Shared, Keys: s.Cipher.Describe()}
+		usage := stateapi.StoreKeys{Name: name, ActorsInClear: s.Sealer.Forgotten, Actors: s.ActorsSetting(), Shared: s.Shared, Keys: s.Cipher.Describe()}
 		switch {
-		case httpapi.Query(r, keyusage.CountParam) != "true":
+		case httpapi.Query(r, stateapi.CountParam) != "true":
 		case s.Can.Lister != nil:
 			usage.Keys, usage.Count = svc.awaitCensus(ctx, s)
-		case usage.Actors != keyusage.ActorsUnset || len(usage.Keys) > 1:
-			usage.Count = &keyusage.Count{Error: "the store has no cheap way to list its keys"} // See package keyscan.
+		case usage.Actors != stateapi.ActorsUnset || len(usage.Keys) > 1:
+			usage.Count = &stateapi.KeyCount{Error: "the store has no cheap way to list its keys"} // See package keyscan.
 		}
 		all = append(all, usage)
 	}
@@ -58,10 +58,10 @@ func (svc *Service) ServeKeyUsage(w http.ResponseWriter, r *http.Request) error 
 }
 
 // awaitCensus starts a census unless the store has one, and returns what it has found when it or ctx ends.
-func (svc *Service) awaitCensus(ctx context.Context, s *store.Store) ([]keyusage.Key, *keyusage.Count) {
+func (svc *Service) awaitCensus(ctx context.Context, s *store.Store) ([]stateapi.KeyUsage, *stateapi.KeyCount) {
 	c := &census{done: make(chan struct{}), keys: s.Cipher.Describe()}
-	if s.ActorsSetting() == keyusage.ActorsOff {
-		c.count.Remaining = new(keyusage.Remaining)
+	if s.ActorsSetting() == stateapi.ActorsOff {
+		c.count.Remaining = new(stateapi.Remaining)
 	}
 	if earlier, exists := svc.censuses.LoadOrStore(s, c); exists {
 		c, _ = earlier.(*census)
@@ -107,16 +107,16 @@ func (c *census) add(row *store.ExaminedRow, encryptsActors bool) {
 	ofActor := row.ActorType != ""
 	readableByAll := row.Form == store.FormExempt || row.Form == store.FormClear || row.Form == store.FormUnmarked
 	if left := c.count.Remaining; left != nil && ofActor && !readableByAll {
-		c.count.Remaining = &keyusage.Remaining{Rows: left.Rows + 1, Example: row.Key} // A response may share the old value.
+		c.count.Remaining = &stateapi.Remaining{Rows: left.Rows + 1, Example: row.Key} // A response may share the old value.
 	}
 	switch row.Form {
 	case store.FormEncrypted, store.FormKeyMissing:
 		c.addToKey(row)
 	case store.FormUnreadable:
-		c.count.Unreadable = keyusage.Left{Rows: c.count.Unreadable.Rows + 1, Example: row.Key}
+		c.count.Unreadable = stateapi.LeftRow{Rows: c.count.Unreadable.Rows + 1, Example: row.Key}
 	case store.FormClear, store.FormAmbiguous:
 		if !ofActor {
-			c.count.Unencrypted = keyusage.Left{Rows: c.count.Unencrypted.Rows + 1, Example: row.Key}
+			c.count.Unencrypted = stateapi.LeftRow{Rows: c.count.Unencrypted.Rows + 1, Example: row.Key}
 		} else if encryptsActors {
 			c.count.Clear++
 		}
@@ -125,13 +125,13 @@ func (c *census) add(row *store.ExaminedRow, encryptsActors bool) {
 
 func (c *census) addToKey(row *store.ExaminedRow) {
 	id := row.KeyID.String()
-	i := slices.IndexFunc(c.keys, func(k keyusage.Key) bool { return k.ID == id })
+	i := slices.IndexFunc(c.keys, func(k stateapi.KeyUsage) bool { return k.ID == id })
 	if i < 0 && len(c.keys) >= 2*store.MaxOldKeys { // Damaged rows can name any number of keys.
 		return
 	}
 	if i < 0 {
 		i = len(c.keys)
-		c.keys = append(c.keys, keyusage.Key{ID: id})
+		c.keys = append(c.keys, stateapi.KeyUsage{ID: id})
 	}
 	c.keys[i].Rows++
 	c.keys[i].Example = row.Key

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 // Re-encryption replaces each row in place, on the condition that it is unchanged. Readers see the same value
@@ -32,10 +32,10 @@ const (
 
 // reencryption is one run for one store.
 type reencryption struct {
-	keyusage.Request
+	stateapi.ReencryptRequest
 	service *Service
 	store   *store.Store
-	totals  keyusage.Totals
+	totals  stateapi.ReencryptTotals
 
 	secondScan bool
 	// postponed counts the rows for the second scan. blocked says that the first has left a row on which they depend.
@@ -62,7 +62,7 @@ func (e *reencryption) run(ctx context.Context, afterBatch func() error) error {
 		return err
 	}
 	if e.blocked {
-		e.totals.Leave(keyusage.Blocked, keyusage.Left{Rows: e.postponed})
+		e.totals.Leave(stateapi.LeftBlocked, stateapi.LeftRow{Rows: e.postponed})
 		return nil
 	}
 	e.secondScan = true
@@ -91,9 +91,9 @@ func (e *reencryption) rewrite(ctx context.Context, rows []store.AppRow) error {
 			switch value := e.newValue(&examined[i]); {
 			case value == nil:
 			case row.ETag == "" && !e.Force:
-				e.leave(&row, keyusage.NoETag, "")
+				e.leave(&row, stateapi.LeftNoETag, "")
 			case attempt == rewriteAttempts:
-				e.leave(&row, keyusage.Failed, fmt.Sprintf("it has changed before each of %d attempts", attempt))
+				e.leave(&row, stateapi.LeftFailed, fmt.Sprintf("it has changed before each of %d attempts", attempt))
 			case store.IsInstanceRow(row.ActorType, row.Name):
 				marks = append(marks, replacement{row, value})
 			default:
@@ -115,8 +115,8 @@ func (e *reencryption) rewrite(ctx context.Context, rows []store.AppRow) error {
 // newValue returns what the current scan writes to a row, or nil.
 func (e *reencryption) newValue(row *store.ExaminedRow) []byte {
 	isValue := row.ActorType == ""
-	on := e.Actors == keyusage.ActorsOn
-	off := e.Actors == keyusage.ActorsOff
+	on := e.Actors == stateapi.ActorsOn
+	off := e.Actors == stateapi.ActorsOff
 
 	clearHistory := row.Form == store.FormClear && reservedactor.IsKind(row.ActorType, reservedactor.Workflow)
 	forSecondScan := on && clearHistory || off && row.Form == store.FormMarked
@@ -151,9 +151,9 @@ func (e *reencryption) newValue(row *store.ExaminedRow) []byte {
 		if e.AssumeClear {
 			return e.encrypt(row)
 		}
-		e.leave(&row.AppRow, keyusage.Ambiguous, "")
+		e.leave(&row.AppRow, stateapi.LeftAmbiguous, "")
 	case store.FormKeyMissing, store.FormUnreadable:
-		e.leave(&row.AppRow, keyusage.Unreadable, "")
+		e.leave(&row.AppRow, stateapi.LeftUnreadable, "")
 	case store.FormOtherStore:
 		e.totals.OfOtherStores++
 	}
@@ -176,8 +176,8 @@ func inClear(value []byte) []byte {
 }
 
 func (e *reencryption) leave(row *store.AppRow, reason, detail string) {
-	e.totals.Leave(reason, keyusage.Left{Rows: 1, Example: row.Key, Error: detail})
-	staysEncrypted := e.Actors == keyusage.ActorsOff && reservedactor.IsKind(row.ActorType, reservedactor.Workflow)
+	e.totals.Leave(reason, stateapi.LeftRow{Rows: 1, Example: row.Key, Error: detail})
+	staysEncrypted := e.Actors == stateapi.ActorsOff && reservedactor.IsKind(row.ActorType, reservedactor.Workflow)
 	if staysEncrypted || store.IsInstanceRow(row.ActorType, row.Name) {
 		e.blocked = true
 	}
@@ -198,7 +198,7 @@ func (e *reencryption) replace(ctx context.Context, batch []replacement) (change
 			sets[i].ETag = &r.ETag
 		}
 		if s.Can.ComparesValues {
-			sets[i].Metadata[keyusage.ExpectedValue] = string(r.Value)
+			sets[i].Metadata[stateapi.ExpectedValue] = string(r.Value)
 		}
 	}
 	_, failure := store.WriteAll(ctx, s, store.OpSet, sets, s.SetAll)
@@ -218,7 +218,7 @@ func (e *reencryption) replace(ctx context.Context, batch []replacement) (change
 		case bytes.Equal(now.Value, r.newValue):
 			e.totals.Rewritten++
 		case store.SameVersion(now, &r.Row):
-			e.leave(&r.AppRow, keyusage.Failed, fmt.Sprintf("%.300s", s.Target.Secrets.Text(failure.Error())))
+			e.leave(&r.AppRow, stateapi.LeftFailed, fmt.Sprintf("%.300s", s.Target.Secrets.Text(failure.Error())))
 		default:
 			r.Row = *now
 			changed = append(changed, r.AppRow)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -25,10 +25,10 @@ const (
 	maxPause = 5 * time.Second
 )
 
-// ServeReencrypt handles a request for keyusage.ReencryptPath.
+// ServeReencrypt handles a request for stateapi.ReencryptPath.
 func (svc *Service) ServeReencrypt(w http.ResponseWriter, r *http.Request) error {
 	e := reencryption{service: svc}
-	if err := httpapi.DecodeJSON(r, &e.Request); err != nil {
+	if err := httpapi.DecodeJSON(r, &e.ReencryptRequest); err != nil {
 		return err
 	}
 	s, release, err := svc.stores.Acquire(e.Store)
@@ -52,10 +52,10 @@ func (svc *Service) ServeReencrypt(w http.ResponseWriter, r *http.Request) error
 			return errors.New("the sidecar is shutting down")
 		}
 		began = time.Now()
-		return errors.Join(ctx.Err(), writeProgress(w, keyusage.Progress{Totals: e.totals}))
+		return errors.Join(ctx.Err(), writeProgress(w, stateapi.ReencryptProgress{ReencryptTotals: e.totals}))
 	})
 	svc.censuses.Delete(e.store) // A result that waits for "dapr doctor" is outdated.
-	last := keyusage.Progress{Totals: e.totals, Done: err == nil}
+	last := stateapi.ReencryptProgress{ReencryptTotals: e.totals, Done: err == nil}
 	if err != nil {
 		last.Error = err.Error()
 	}
@@ -85,7 +85,7 @@ func (e *reencryption) check() error {
 	return apierror.New(stateerr.CodeNotSupported, http.StatusConflict, codes.FailedPrecondition, "cannot re-encrypt the state store %s, because %s", s.Name, why)
 }
 
-func writeProgress(w http.ResponseWriter, progress keyusage.Progress) error {
+func writeProgress(w http.ResponseWriter, progress stateapi.ReencryptProgress) error {
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(maxPause))
 	defer func() { _ = control.SetWriteDeadline(time.Time{}) }()

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
@@ -71,15 +71,15 @@ func newSealer(spec component.Spec, c *Cipher, forActors bool) (*Sealer, error) 
 	return s, nil
 }
 
-// ActorsSetting returns the store's value for keyusage.Store.Actors.
+// ActorsSetting returns the store's value for stateapi.StoreKeys.Actors.
 func (s *Store) ActorsSetting() string {
 	switch {
 	case !s.ForActors || s.Sealer.Forgotten:
-		return keyusage.ActorsUnset
+		return stateapi.ActorsUnset
 	case s.Sealer.On:
-		return keyusage.ActorsOn
+		return stateapi.ActorsOn
 	}
-	return keyusage.ActorsOff
+	return stateapi.ActorsOff
 }
 
 // IsInstanceRow reports whether a key of an actor is the metadata of a workflow instance.

@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -152,10 +152,10 @@ func (c *Cipher) Decrypt(stored []byte) ([]byte, EncryptionKey, error) {
 }
 
 // Describe returns the ID and the setting of each key, the primary one first.
-func (c *Cipher) Describe() []keyusage.Key {
-	keys := make([]keyusage.Key, len(c.keys))
+func (c *Cipher) Describe() []stateapi.KeyUsage {
+	keys := make([]stateapi.KeyUsage, len(c.keys))
 	for i, key := range c.keys {
-		keys[i] = keyusage.Key{ID: key.forActors.ID.String(), Setting: key.setting}
+		keys[i] = stateapi.KeyUsage{ID: key.forActors.ID.String(), Setting: key.setting}
 	}
 	return keys
 }

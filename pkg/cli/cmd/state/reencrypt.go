@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -25,14 +25,14 @@ import (
 type reencryptOptions struct {
 	*options
 
-	request keyusage.Request // only its flags are set
+	request stateapi.ReencryptRequest // only its flags are set
 }
 
 // reencrypted is the result for one store. The names in JSON are a contract with scripts.
 type reencrypted struct {
 	Store string `json:"store"`
 	KeyID string `json:"keyId"`
-	keyusage.Totals
+	stateapi.ReencryptTotals
 	// Complete says that no row of the app needs another key than KeyID.
 	Complete bool `json:"complete"`
 	// Error says why the rows were not all read, or why they may need another key again.
@@ -87,7 +87,7 @@ func (opts *reencryptOptions) run(ctx context.Context) error {
 	var results []reencrypted
 	for _, store := range stores {
 		result := reencrypted{Store: store.Name, KeyID: store.Keys[0].ID}
-		result.Totals, err = opts.rewrite(ctx, app.Client, store)
+		result.ReencryptTotals, err = opts.rewrite(ctx, app.Client, store)
 		if err == nil {
 			err = opts.checkUnchanged(ctx, store)
 		}
@@ -117,14 +117,14 @@ const terminationTimeout = 2 * time.Minute
 
 // keyReports returns the app's replicas, and the stores of each. It waits until terminating pods respond or are gone,
 // because one that is only cut off could still write with an old key.
-func (opts *reencryptOptions) keyReports(ctx context.Context) (sidecars.Set, [][]keyusage.Store, error) {
+func (opts *reencryptOptions) keyReports(ctx context.Context) (sidecars.Set, [][]stateapi.StoreKeys, error) {
 	deadline := time.Now().Add(terminationTimeout)
 	for first := true; ; first = false {
 		found, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
 		if err != nil {
 			return nil, nil, err
 		}
-		reports, errs := sidecars.AskEach(ctx, found.Set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, false) })
+		reports, errs := sidecars.AskEach(ctx, found.Set, func(c sidecarapi.Client) ([]stateapi.StoreKeys, error) { return c.KeyUsage(ctx, false) })
 		switch err := errors.Join(errs...); {
 		case err == nil:
 			return found.Set, reports, nil
@@ -140,14 +140,14 @@ func (opts *reencryptOptions) keyReports(ctx context.Context) (sidecars.Set, [][
 }
 
 // askReplicas returns the app's encrypted stores, or only the one with a name. It fails unless all replicas agree on them.
-func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]keyusage.Store, error) {
+func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]stateapi.StoreKeys, error) {
 	replicas, reports, err := opts.keyReports(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var stores []keyusage.Store
+	var stores []stateapi.StoreKeys
 	for _, store := range slices.Concat(reports...) {
-		_, known := keyusage.Find(stores, store.Name)
+		_, known := stateapi.FindStoreKeys(stores, store.Name)
 		if known || name != "" && store.Name != name {
 			continue
 		}
@@ -165,11 +165,11 @@ func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]k
 
 // checkAgreement fails unless all replicas write to a store in the same way. A replica that lags could not read the
 // rewritten rows, or would write new ones with the old key. reports has the stores of each replica.
-func checkAgreement(name string, replicas sidecars.Set, reports [][]keyusage.Store) error {
+func checkAgreement(name string, replicas sidecars.Set, reports [][]stateapi.StoreKeys) error {
 	bySettings := make(map[string][]string)
 	for i, replica := range replicas {
 		settings := "no key, or the store is not open"
-		if store, ok := keyusage.Find(reports[i], name); ok {
+		if store, ok := stateapi.FindStoreKeys(reports[i], name); ok {
 			if store.Actors == "" {
 				return fmt.Errorf("the sidecar of the replica %s is too old for this command: upgrade and restart it", replica.Name)
 			}
@@ -189,7 +189,7 @@ func checkAgreement(name string, replicas sidecars.Set, reports [][]keyusage.Sto
 }
 
 // checkUnchanged fails if a replica has started or reloaded with other settings during the pass.
-func (opts *reencryptOptions) checkUnchanged(ctx context.Context, before keyusage.Store) error {
+func (opts *reencryptOptions) checkUnchanged(ctx context.Context, before stateapi.StoreKeys) error {
 	after, err := opts.askReplicas(ctx, before.Name)
 	if err == nil && (after[0].Keys[0].ID != before.Keys[0].ID || after[0].Actors != before.Actors) {
 		return fmt.Errorf("the encryption settings of %s have changed meanwhile: run the command again", before.Name)
@@ -198,7 +198,7 @@ func (opts *reencryptOptions) checkUnchanged(ctx context.Context, before keyusag
 }
 
 // rewrite re-encrypts one store, and shows the progress.
-func (opts *reencryptOptions) rewrite(ctx context.Context, client sidecarapi.Client, store keyusage.Store) (totals keyusage.Totals, err error) {
+func (opts *reencryptOptions) rewrite(ctx context.Context, client sidecarapi.Client, store stateapi.StoreKeys) (totals stateapi.ReencryptTotals, err error) {
 	var read, rewritten atomic.Int64
 	stop := cmdutil.ShowProgress(opts.Factory, func() string {
 		return fmt.Sprintf("Re-encrypting %s: %s read, %d rewritten", store.Name, quantity.Count(int(read.Load()), "row"), rewritten.Load())
@@ -209,7 +209,7 @@ func (opts *reencryptOptions) rewrite(ctx context.Context, client sidecarapi.Cli
 	request.Store = store.Name
 	request.KeyID = store.Keys[0].ID
 	request.Actors = store.Actors
-	err = client.Reencrypt(ctx, request, func(current keyusage.Totals) {
+	err = client.Reencrypt(ctx, request, func(current stateapi.ReencryptTotals) {
 		totals = current
 		read.Store(int64(current.Read))
 		rewritten.Store(int64(current.Rewritten))
@@ -218,15 +218,15 @@ func (opts *reencryptOptions) rewrite(ctx context.Context, client sidecarapi.Cli
 }
 
 var adviceByReason = map[string]string{
-	keyusage.Unreadable: "The key is missing or the row is damaged: add the key to oldEncryptionKeys, or restore or delete the row",
-	keyusage.Ambiguous:  "Plain base64 could be a truncated encrypted value: if the app has saved such values, add --assume-clear",
-	keyusage.NoETag:     "A row without an etag cannot be rewritten safely: stop all writes, and add --force",
-	keyusage.Failed:     "The write has failed: remove the cause, and run the command again",
-	keyusage.Blocked:    "These rows of workflows must wait for the other rows that were left",
+	stateapi.LeftUnreadable: "The key is missing or the row is damaged: add the key to oldEncryptionKeys, or restore or delete the row",
+	stateapi.LeftAmbiguous:  "Plain base64 could be a truncated encrypted value: if the app has saved such values, add --assume-clear",
+	stateapi.LeftNoETag:     "A row without an etag cannot be rewritten safely: stop all writes, and add --force",
+	stateapi.LeftFailed:     "The write has failed: remove the cause, and run the command again",
+	stateapi.LeftBlocked:    "These rows of workflows must wait for the other rows that were left",
 }
 
 // show prints the result for one store. Problems go to standard error, also with --output.
-func (opts *reencryptOptions) show(r reencrypted, store keyusage.Store) {
+func (opts *reencryptOptions) show(r reencrypted, store stateapi.StoreKeys) {
 	note := func(format string, args ...any) {
 		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, format, args...)
 	}
@@ -253,7 +253,7 @@ func (opts *reencryptOptions) show(r reencrypted, store keyusage.Store) {
 	case !r.Complete:
 		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Failure, summary+". Keep all keys until no row is left")
 	case cmdutil.IsData(opts.output):
-	case slices.ContainsFunc(store.Keys, func(k keyusage.Key) bool { return k.ID != r.KeyID }):
+	case slices.ContainsFunc(store.Keys, func(k stateapi.KeyUsage) bool { return k.ID != r.KeyID }):
 		opts.Status.Success("%s. The app %s needs only the primary key (ID %s). Other apps, and older exports and backups, may still need the old keys",
 			summary, opts.scope.AppID, r.KeyID)
 	default:

@@ -37,7 +37,7 @@ const setLockTimeout = "SET LOCAL lock_timeout = '250ms'"
 // hasValue is one more condition for the update of a JSON column. Its parameters are the value in base64, and as bytes.
 const hasValue = ` AND CASE WHEN isbinary THEN value::text = '"' || $6::text || '"' ELSE convert_to(value::text, 'UTF8') = $7::bytea END`
 
-// ComparesValues tells the building block that a save takes the metadata keyusage.ExpectedValue.
+// ComparesValues tells the building block that a save takes the metadata stateapi.ExpectedValue.
 func (*store) ComparesValues() {}
 
 // Check implements sqlstate.Table.

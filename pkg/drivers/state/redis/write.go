@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 )
 
 var (
@@ -40,7 +40,7 @@ func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
 	return s.write(ctx, w)
 }
 
-// ComparesValues tells the building block that a save takes the metadata keyusage.ExpectedValue.
+// ComparesValues tells the building block that a save takes the metadata stateapi.ExpectedValue.
 func (*Store) ComparesValues() {}
 
 // Delete implements state.Store.
@@ -98,7 +98,7 @@ func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
 	if w.etag, err = version(r.ETag); err != nil {
 		return w, err
 	}
-	if expected := r.Metadata[keyusage.ExpectedValue]; expected != "" && w.etag != "" && w.etag != absent {
+	if expected := r.Metadata[stateapi.ExpectedValue]; expected != "" && w.etag != "" && w.etag != absent {
 		w.expected = "=" + expected
 	}
 	if w.etag == "" && r.Options.Concurrency == state.FirstWrite {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -230,7 +230,7 @@ func toSave(r *state.SetRequest) (w Write, err error) {
 		return Write{}, err
 	}
 	w = Write{Key: r.Key, Create: !r.HasETag() && r.Options.Concurrency == state.FirstWrite, Entry: instanceindex.UpdateOf(r.Key, r.Metadata)}
-	w.Expected = r.Metadata[keyusage.ExpectedValue]
+	w.Expected = r.Metadata[stateapi.ExpectedValue]
 	if w.TTL, err = utils.ParseTTL(r.Metadata); err != nil {
 		return Write{}, fmt.Errorf("error parsing TTL: %w", err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
+	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -67,15 +67,15 @@ func (s *suite) encryptedActors(t *testing.T) {
 }
 
 // keyUsage returns the keys of a block's only store, and with count the rows that need each.
-func keyUsage(t *testing.T, block *state.Block, count bool) keyusage.Store {
+func keyUsage(t *testing.T, block *state.Block, count bool) stateapi.StoreKeys {
 	t.Helper()
 	response := httptest.NewRecorder()
 	for _, route := range block.Routes() {
-		if route.Path == keyusage.Path {
-			noError(t, route.Handler(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, keyusage.Path+"?count="+strconv.FormatBool(count), http.NoBody)))
+		if route.Path == stateapi.KeyUsagePath {
+			noError(t, route.Handler(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, stateapi.KeyUsagePath+"?count="+strconv.FormatBool(count), http.NoBody)))
 		}
 	}
-	var stores []keyusage.Store
+	var stores []stateapi.StoreKeys
 	noError(t, json.Unmarshal(response.Body.Bytes(), &stores))
 	return stores[0]
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/stateapi/keyusage"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -34,14 +33,14 @@ func (s *suite) withKeys(t *testing.T, primary, old string) *suite {
 }
 
 // reencrypt runs a re-encryption, and returns the last line of its response.
-func (s *suite) reencrypt(t *testing.T, force bool) (last keyusage.Progress, err error) {
+func (s *suite) reencrypt(t *testing.T, force bool) (last stateapi.ReencryptProgress, err error) {
 	t.Helper()
 	usage := keyUsage(t, s.block, false)
-	body, err := json.Marshal(keyusage.Request{Store: s.store, KeyID: usage.Keys[0].ID, Actors: usage.Actors, Force: force, NoPause: true})
+	body, err := json.Marshal(stateapi.ReencryptRequest{Store: s.store, KeyID: usage.Keys[0].ID, Actors: usage.Actors, Force: force, NoPause: true})
 	noError(t, err)
 	response := httptest.NewRecorder()
 	for _, route := range s.block.Routes() {
-		if route.Path == keyusage.ReencryptPath {
+		if route.Path == stateapi.ReencryptPath {
 			err = route.Handler(response, httptest.NewRequestWithContext(t.Context(), http.MethodPost, route.Path, bytes.NewReader(body)))
 		}
 	}
@@ -152,6 +151,6 @@ func (s *suite) recreatedRow(t *testing.T) {
 	read := s.get(t, key)
 	noError(t, s.tryDelete(t, key, state.Condition{}))
 	s.save(t, key, `2`)
-	conflict(t, s.trySave(t, key, `3`, state.Condition{ETag: read.ETag, Metadata: map[string]string{keyusage.ExpectedValue: string(read.Data)}}))
+	conflict(t, s.trySave(t, key, `3`, state.Condition{ETag: read.ETag, Metadata: map[string]string{stateapi.ExpectedValue: string(read.Data)}}))
 	wantJSON(t, s.get(t, key).Data, `2`)
 }

@@ -1,16 +1,17 @@
-// Package keyusage has the JSON in which a sidecar reports which encryption keys the rows of its app need, and in
-// which a client asks it to re-encrypt them.
-package keyusage
+package stateapi
 
-// Path is the route that returns a Store for each state store with an encryption key. It belongs to the API group
+// This file has the JSON in which a sidecar reports which encryption keys the rows of its app need, and in
+// which a client asks it to re-encrypt them.
+
+// KeyUsagePath is the route that returns a StoreKeys for each state store with an encryption key. It belongs to the API group
 // "state". With the parameter CountParam set to "true", the sidecar reads all rows of its app in these stores.
 const (
-	Path       = "/v1.0-alpha1/encryption-keys"
-	CountParam = "count"
+	KeyUsagePath = "/v1.0-alpha1/encryption-keys"
+	CountParam   = "count"
 )
 
-// Store describes the keys of one state store.
-type Store struct {
+// StoreKeys describes the keys of one state store.
+type StoreKeys struct {
 	Name string `json:"name"`
 	// ActorsInClear says that the store keeps actors and workflows, and its component lacks encryptActorState.
 	ActorsInClear bool `json:"actorsInClear,omitempty"`
@@ -19,9 +20,9 @@ type Store struct {
 	// Shared says that other apps can have the same keyPrefix.
 	Shared bool `json:"shared,omitempty"`
 	// Keys has the primary key first. Keys that rows need and the component lacks come last.
-	Keys []Key `json:"keys"`
+	Keys []KeyUsage `json:"keys"`
 	// Count is nil unless the rows were to be read.
-	Count *Count `json:"count,omitempty"`
+	Count *KeyCount `json:"count,omitempty"`
 }
 
 // The values of encryptActorState. The setting counts as unset in a store without actors.
@@ -31,18 +32,18 @@ const (
 	ActorsUnset = "unset"
 )
 
-// Find returns the store with a name.
-func Find(stores []Store, name string) (Store, bool) {
+// FindStoreKeys returns the store with a name.
+func FindStoreKeys(stores []StoreKeys, name string) (StoreKeys, bool) {
 	for _, s := range stores {
 		if s.Name == name {
 			return s, true
 		}
 	}
-	return Store{}, false
+	return StoreKeys{}, false
 }
 
-// Key is one encryption key.
-type Key struct {
+// KeyUsage is one encryption key.
+type KeyUsage struct {
 	ID string `json:"id"`
 	// Setting says where the component has the key, such as "key 2 of oldEncryptionKeys". It is "" for a missing key.
 	Setting string `json:"setting,omitempty"`
@@ -51,16 +52,16 @@ type Key struct {
 	Example string `json:"example,omitempty"`
 }
 
-// Count is the progress of reading the rows. It goes on after the response, and a later request gets its result.
-type Count struct {
+// KeyCount is the progress of reading the rows. It goes on after the response, and a later request gets its result.
+type KeyCount struct {
 	// Rows is how many rows have been read.
 	Rows int `json:"rows"`
 	// Clear is how many of them have actor state or workflow data in clear text although encryptActorState is set.
 	Clear int `json:"clear,omitempty"`
 	// Unencrypted counts the values that the app cannot read because they were saved before the store had a key.
-	Unencrypted Left `json:"unencrypted,omitzero"`
-	// Unreadable counts the rows that no key decrypts, unless they name a missing key, which Store.Keys then has.
-	Unreadable Left `json:"unreadable,omitzero"`
+	Unencrypted LeftRow `json:"unencrypted,omitzero"`
+	// Unreadable counts the rows that no key decrypts, unless they name a missing key, which StoreKeys.Keys then has.
+	Unreadable LeftRow `json:"unreadable,omitzero"`
 	// Remaining is nil unless the store keeps actors and encryptActorState is "false". Older sidecars never set it.
 	Remaining *Remaining `json:"remaining,omitempty"`
 	// Complete says that all rows have been read. Error says why they cannot be, or is "".
