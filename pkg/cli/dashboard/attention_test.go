@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
@@ -44,7 +44,7 @@ dapr_runtime_service_invocation_res_recv_total{src_app_id="payment",status="14"}
 # TYPE dapr_runtime_service_invocation_endpoint_total counter
 dapr_runtime_service_invocation_endpoint_total{endpoint="bureau",status="503"} 3
 `)
-		case r.Header.Get(introspection.Header) == "":
+		case r.Header.Get(symptom.IntrospectionHeader) == "":
 			t.Errorf("%s counts as traffic", r.URL)
 		case r.URL.Path == "/v1.0/metadata":
 			io.WriteString(w, `{"workflows":{"connectedWorkers":1},"httpEndpoints":[{"name":"bureau"},{"name":"archive"}],"subscriptions":[{"pubsubname":"p","topic":"t","deadLetterTopic":"d"}]}`)

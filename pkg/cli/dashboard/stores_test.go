@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
 // withStoresOf returns a read-only server whose app has a store of each kind. routes has the responses of its sidecar,
@@ -24,7 +24,7 @@ func withStoresOf(t *testing.T, routes map[string]http.HandlerFunc) *Server {
 	t.Helper()
 	s := newTestServer(t, Options{ReadOnly: true})
 	register(t, s, 1, func(w http.ResponseWriter, r *http.Request) {
-		assert.NotEmpty(t, r.Header.Get(introspection.Header), "%s would count as the app's traffic", r.URL)
+		assert.NotEmpty(t, r.Header.Get(symptom.IntrospectionHeader), "%s would count as the app's traffic", r.URL)
 		if r.URL.Path == "/v1.0/metadata" {
 			io.WriteString(w, `{"components":[{"name":"s","type":"search.x"},{"name":"v","type":"vector.x"},{"name":"b","type":"binarystore.x"},{"name":"other","type":"state.x"}]}`)
 		} else if route := routes[strings.TrimPrefix(r.URL.Path, "/v1.0-alpha1/")]; route != nil {

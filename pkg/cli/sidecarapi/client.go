@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
 // AnswerTimeout is the time in which a sidecar that starts or is busy must respond.
@@ -88,7 +88,7 @@ func (c Client) Dial(ctx context.Context) (net.Conn, error) {
 
 // Untraced returns a context for calls that only look at an app. A sidecar records no span of them, and leaves them
 // out of the metrics of its components.
-func Untraced(ctx context.Context) context.Context { return introspection.Mark(ctx) }
+func Untraced(ctx context.Context) context.Context { return symptom.MarkIntrospection(ctx) }
 
 // KeepAlive returns a client for many calls, which keeps up to n idle connections until release is called.
 func (c Client) KeepAlive(n int) (kept Client, release func()) {

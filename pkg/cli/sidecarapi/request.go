@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
@@ -76,13 +76,13 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if r.stream != nil && r.size != 0 {
 		req.Body, req.GetBody, req.ContentLength = io.NopCloser(r.stream), nil, r.size
 	}
-	if introspection.Marked(ctx) {
-		req.Header.Set(introspection.Header, "1")
+	if symptom.IsIntrospection(ctx) {
+		req.Header.Set(symptom.IntrospectionHeader, "1")
 	}
 	// A read causes no work in the apps, so its trace would only crowd theirs out. A call of an app's method has no group.
 	isRead := r.method == http.MethodGet && r.group != ""
-	if isRead || introspection.Marked(ctx) {
-		req.Header.Set("Traceparent", "00-"+introspection.TraceID+"-0000000000000001-00")
+	if isRead || symptom.IsIntrospection(ctx) {
+		req.Header.Set("Traceparent", "00-"+symptom.IntrospectionTraceID+"-0000000000000001-00")
 	}
 	if len(r.body) > 0 {
 		req.Header.Set("Content-Type", "application/json")

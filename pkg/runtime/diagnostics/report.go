@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
@@ -127,7 +126,7 @@ func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {
 
 // askSources returns what the sources find. The caller holds asking.
 func (r *Recorder) askSources(ctx context.Context) (found []symptom.Symptom) {
-	ctx, cancel := context.WithTimeout(introspection.Mark(ctx), askTimeout)
+	ctx, cancel := context.WithTimeout(symptom.MarkIntrospection(ctx), askTimeout)
 	defer cancel()
 	for _, source := range slices.Concat(r.settings, r.sources) {
 		found = append(found, source(ctx)...)

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
@@ -129,7 +129,7 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 
 // isIntrospection reports whether a call comes from a tool that only looks at the app's data.
 func isIntrospection(ctx context.Context) bool {
-	return len(metadata.ValueFromIncomingContext(ctx, introspection.Header)) > 0
+	return len(metadata.ValueFromIncomingContext(ctx, symptom.IntrospectionHeader)) > 0
 }
 
 // takeToken checks the API token, and returns a context without it.

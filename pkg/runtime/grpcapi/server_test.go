@@ -27,7 +27,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
@@ -438,7 +438,7 @@ func BenchmarkUnary(b *testing.B) {
 
 func TestIntrospectionCausesNoWarningOrNotice(t *testing.T) {
 	for _, httpStatus := range []int{400, 500} {
-		for key, quiet := range map[string]bool{introspection.Header: true, "other": false} {
+		for key, quiet := range map[string]bool{symptom.IntrospectionHeader: true, "other": false} {
 			var out bytes.Buffer
 			log := telemetry.NewLogger(&out, telemetry.LogOptions{})
 			symptoms := diagnostics.New(log)

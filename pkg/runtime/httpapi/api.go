@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/urlquery"
@@ -108,8 +108,8 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 	if log := a.set.APILog; log != nil && log.wants(route) {
 		defer log.write(rec, r, route, time.Now())
 	}
-	if r.Header[introspection.Header] != nil {
-		r = r.WithContext(introspection.Mark(r.Context()))
+	if r.Header[symptom.IntrospectionHeader] != nil {
+		r = r.WithContext(symptom.MarkIntrospection(r.Context()))
 	}
 	err := a.handle(route, rec, r)
 	if err != nil {

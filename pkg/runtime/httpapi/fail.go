@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
@@ -52,7 +52,7 @@ func (a *api) report(r *http.Request, route *Route, e *apierror.Error, err error
 	// cancelled calls, failed health checks and the requests of tools are not.
 	level := slog.LevelDebug
 	isFailure := status >= http.StatusInternalServerError && !errclass.IsHarmless(err)
-	if isFailure && !route.AlwaysAllowed && r.Context().Err() == nil && !introspection.Marked(r.Context()) {
+	if isFailure && !route.AlwaysAllowed && r.Context().Err() == nil && !symptom.IsIntrospection(r.Context()) {
 		level = slog.LevelWarn
 	}
 	if a.o.Log.Enabled(r.Context(), level) {

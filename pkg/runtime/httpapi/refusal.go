@@ -9,7 +9,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -47,7 +47,7 @@ func (a *api) explainNoRoute(rec *recorder, r *http.Request) {
 // recordRequest notes for the symptoms how a request has ended. What tools ask for does not count.
 func (a *api) recordRequest(rec *recorder, r *http.Request) {
 	route := cmp.Or(rec.meant, rec.route)
-	if !route.isTraced() || r.Header[introspection.Header] != nil {
+	if !route.isTraced() || r.Header[symptom.IntrospectionHeader] != nil {
 		return
 	}
 	// A route that has a component takes its name as the first parameter.

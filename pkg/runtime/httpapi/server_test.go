@@ -24,7 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -117,7 +117,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 		{"the caller's mistake", 400, false, nil, "debug"},
 		{"our failure", 500, false, nil, "warning"},
 		{"not ready yet", 500, true, nil, "debug"},
-		{"a tool only looks", 500, false, http.Header{introspection.Header: {"1"}}, "debug"},
+		{"a tool only looks", 500, false, http.Header{symptom.IntrospectionHeader: {"1"}}, "debug"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var log bytes.Buffer

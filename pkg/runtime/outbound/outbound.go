@@ -12,7 +12,6 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
@@ -141,7 +140,7 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 	if t.driver && errors.Is(err, context.DeadlineExceeded) { // the driver may have a timeout of its own
 		err = errclass.Timeout.Mark(err)
 	}
-	if t.Metrics != nil && !introspection.Marked(ctx) {
+	if t.Metrics != nil && !symptom.IsIntrospection(ctx) {
 		t.Metrics.Record(operation, start, err)
 	}
 	err = t.Secrets.Err(err)

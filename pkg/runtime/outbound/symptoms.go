@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -33,7 +32,7 @@ func recordedAs(rules *resiliency.Rules, kind symptom.Kind, name string) recorde
 func (t *Target) record(ctx context.Context, operation int, err error) {
 	r := &t.recorded
 	nothingToRecord := err == nil && !r.in.Failing()
-	if nothingToRecord || errors.Is(ctx.Err(), context.Canceled) || introspection.Marked(ctx) {
+	if nothingToRecord || errors.Is(ctx.Err(), context.Canceled) || symptom.IsIntrospection(ctx) {
 		return
 	}
 	item := strconv.Itoa(operation)

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 )
@@ -44,7 +44,7 @@ func (p *provider) records(parent trace.SpanContext) bool {
 	if parent.IsSampled() {
 		return true
 	}
-	return p.keepsUnsampled && parent.IsValid() && p.selects(parent.TraceID()) && parent.TraceID().String() != introspection.TraceID
+	return p.keepsUnsampled && parent.IsValid() && p.selects(parent.TraceID()) && parent.TraceID().String() != symptom.IntrospectionTraceID
 }
 
 // selects reports whether the sampling rate selects a trace. All sidecars with the same rate agree on that.

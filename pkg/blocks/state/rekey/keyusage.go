@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
@@ -66,7 +66,7 @@ func (svc *Service) awaitCensus(ctx context.Context, s *store.Store) ([]stateapi
 	if earlier, exists := svc.censuses.LoadOrStore(s, c); exists {
 		c, _ = earlier.(*census)
 	} else {
-		go svc.runCensus(introspection.Mark(context.WithoutCancel(ctx)), s, c)
+		go svc.runCensus(symptom.MarkIntrospection(context.WithoutCancel(ctx)), s, c)
 	}
 	select {
 	case <-c.done:

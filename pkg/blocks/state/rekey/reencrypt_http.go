@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -41,7 +41,7 @@ func (svc *Service) ServeReencrypt(w http.ResponseWriter, r *http.Request) error
 		return err
 	}
 
-	ctx := introspection.Mark(r.Context())
+	ctx := symptom.MarkIntrospection(r.Context())
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	began := time.Now()
 	err = e.run(ctx, func() error {

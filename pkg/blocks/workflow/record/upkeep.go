@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -65,7 +65,7 @@ func (u *upkeep) noteWrong(entries int) {
 // commits and lists. Without it, lists do that work in small parts, and scan until it is done.
 func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 	// This work is not the app's traffic: a list of the dashboard is enough to cause it.
-	ctx = introspection.Mark(ctx)
+	ctx = symptom.MarkIntrospection(ctx)
 	var recheck, compare <-chan time.Time
 	for failing := false; ; {
 		work := s.catchUpWholly

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -124,7 +124,7 @@ func TestTheUpkeepAfterAListOfAToolIsNoTraffic(t *testing.T) {
 		records := record.New(store, "flow", record.Options{})
 		go records.KeepIndex(t.Context(), telemetry.Discard())
 
-		_, err := records.List(introspection.Mark(t.Context()), record.Query{})
+		_, err := records.List(symptom.MarkIntrospection(t.Context()), record.Query{})
 		require.NoError(t, err)
 		store.lists.Store(0)
 		time.Sleep(time.Hour)

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -102,7 +102,7 @@ type report struct {
 }
 
 func doctorRun(ctx context.Context, opts *doctorOptions) error {
-	ctx = introspection.Mark(ctx)
+	ctx = symptom.MarkIntrospection(ctx)
 	scope, examine, err := opts.target()
 	if err != nil {
 		return err

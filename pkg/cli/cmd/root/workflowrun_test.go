@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/introspection"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
@@ -26,7 +26,7 @@ func TestRunWaitsForTheResult(t *testing.T) {
 		statuses := []string{`"PENDING"`, "a broken response", `"RUNNING"`, c.end}
 		var polls atomic.Int32
 		withSidecar(t, p, func(w http.ResponseWriter, r *http.Request) {
-			untraced := strings.Contains(r.Header.Get("Traceparent"), introspection.TraceID)
+			untraced := strings.Contains(r.Header.Get("Traceparent"), symptom.IntrospectionTraceID)
 			assert.Equal(t, r.Method == http.MethodGet, untraced, "only the start is traced")
 			if r.Method == http.MethodPost {
 				io.WriteString(w, `{"instanceID": "a1"}`)
