@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/sidecar/health"
@@ -278,7 +278,7 @@ func (s *Sidecar) announceReady(ctx context.Context) error {
 	if s.ready.Wait(ctx) == nil {
 		s.log.Info(s.summary())
 		s.log.Info(fmt.Sprintf("dapr initialized. Status: Running. Init Elapsed %dms", time.Since(s.started).Milliseconds()))
-		s.symptoms.Notify(notice.Notice{Kind: notice.Started})
+		s.symptoms.Notify(symptom.Notice{Kind: symptom.NoticeStarted})
 	}
 	return nil
 }

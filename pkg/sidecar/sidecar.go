@@ -24,7 +24,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -143,7 +142,7 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 		return nil, err
 	}
 	recorder := diagnostics.New(telemetry.Scope(log, scopeRuntime))
-	if env.get(notice.Variable) == "true" {
+	if env.get(symptom.NoticeVariable) == "true" {
 		recorder.EnableNotices(log)
 	}
 	log = recorder.Watch(log)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/processinfo"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -63,13 +62,13 @@ func (s *Sidecar) recordAbsent(category, name, reason string) {
 	}
 	s.symptoms.NoteMissing(symptom.Component, name)
 	s.symptoms.Record(symptom.Subject{Kind: symptom.Component, Name: name}, "", errors.New(reason))
-	s.symptoms.Notify(notice.Notice{Kind: notice.Failure, Title: "a call of the component " + name + " has failed", Cause: reason, Explains: name})
+	s.symptoms.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "a call of the component " + name + " has failed", Cause: reason, Explains: name})
 }
 
 // notifyOfConfigurations tells "dapr run" of the Configurations among the resources, which apply only if an app names them.
 func (s *Sidecar) notifyOfConfigurations(all []resource.Resource) {
 	for _, c := range resource.Select[*resource.Configuration](all) {
-		s.symptoms.NotifyOnce(notice.UnusedConfiguration, absolute([]string{c.Source.File})[0])
+		s.symptoms.NotifyOnce(symptom.NoticeUnusedConfiguration, absolute([]string{c.Source.File})[0])
 	}
 }
 

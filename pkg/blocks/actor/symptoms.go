@@ -10,7 +10,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/actorexception"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -49,7 +48,7 @@ func (b *Block) notify(actorType, method string, err error) {
 	if !b.o.Symptoms.Notifies() {
 		return
 	}
-	n := notice.Notice{Kind: notice.Failure, Title: "a call of the actor method " + actorType + "." + method + " has failed", Cause: err.Error()}
+	n := symptom.Notice{Kind: symptom.NoticeFailure, Title: "a call of the actor method " + actorType + "." + method + " has failed", Cause: err.Error()}
 	// The error of an actor on another sidecar arrives as text.
 	isBlank := strings.HasSuffix(n.Cause, "(500) {}") || strings.HasSuffix(strings.TrimSpace(n.Cause), "(500)")
 	switch {

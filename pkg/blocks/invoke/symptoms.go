@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
@@ -40,10 +39,10 @@ func (b *Block) record(ctx context.Context, name, method string, failure int, er
 
 // notify tells "dapr run" of a call that has failed, or whose method may be misspelled.
 func (b *Block) notify(name, method string, failure int, err error, isAway bool) {
-	n := notice.Notice{Kind: notice.Failure, Title: "a call of " + name + " has failed"}
+	n := symptom.Notice{Kind: symptom.NoticeFailure, Title: "a call of " + name + " has failed"}
 	switch {
 	case isAway:
-		n.Kind = notice.Unreached
+		n.Kind = symptom.NoticeUnreached
 		n.Title = "a call has not reached " + name
 		n.Name = fmt.Sprintf("%.100s", name)
 	case err != nil:
@@ -53,7 +52,7 @@ func (b *Block) notify(name, method string, failure int, err error, isAway bool)
 	case failure == http.StatusMethodNotAllowed:
 		n.Remedy = "check the HTTP verb of the call"
 	case failure == http.StatusNotFound: // also a normal response, for each ID that follows the route
-		n.Kind = notice.Hint
+		n.Kind = symptom.NoticeHint
 		n.Title = "a call of " + name + " has found nothing"
 		n.Variant, _, _ = strings.Cut(strings.TrimPrefix(method, "/"), "/")
 		n.Remedy = "if you did not expect that, check the method's name and the HTTP verb against the routes of " + name

@@ -17,7 +17,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -71,8 +70,8 @@ func (b *Block) followList(ctx context.Context, tried func()) {
 		}
 		if err == nil && !reflect.DeepEqual(last, &list) {
 			if last != nil && len(last.specs) > 0 && len(list.specs) == 0 {
-				b.o.Symptoms.Notify(notice.Notice{
-					Kind: notice.Failure, Title: "the app has stopped listing its subscriptions", Cause: "it gets no more events of the topic " + last.specs[0].Topic,
+				b.o.Symptoms.Notify(symptom.Notice{
+					Kind: symptom.NoticeFailure, Title: "the app has stopped listing its subscriptions", Cause: "it gets no more events of the topic " + last.specs[0].Topic,
 					Remedy: "if that is a mistake, check that it serves GET " + listPath + " (MapSubscribeHandler in .NET)",
 				})
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -127,6 +127,6 @@ func (b *Block) observePublish(name broker.TopicName, req *contrib.PublishReques
 	b.metrics.Publish(name.PubSub, name.Topic, start, err)
 	if err == nil {
 		b.watchers.Published(name, req)
-		b.o.Symptoms.NotifyOnce(notice.Published, name.Topic)
+		b.o.Symptoms.NotifyOnce(symptom.NoticePublished, name.Topic)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -155,8 +155,8 @@ func (b *Block) Get(ctx context.Context, storeName, key string, metadata map[str
 	}
 	values, err := open.Component.get(ctx, key, metadata)
 	if errors.Is(err, errclass.Missing) { // The secret may be optional, or its name misspelled.
-		b.symptoms.Notify(notice.Notice{
-			Kind: notice.Hint, Title: "the secret store " + storeName + " has no such secret", Cause: fmt.Sprintf("%.200q", key),
+		b.symptoms.Notify(symptom.Notice{
+			Kind: symptom.NoticeHint, Title: "the secret store " + storeName + " has no such secret", Cause: fmt.Sprintf("%.200q", key),
 			Remedy: "correct the name, or add the secret where that component reads its secrets, such as its secretsFile",
 		})
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 )
 
 // noteIdleTurn tells "dapr run" of the mistakes that a turn without actions can show.
@@ -24,8 +23,8 @@ func (b *Block) noteIdleTurn(req *protos.WorkflowRequest, res *protos.WorkflowRe
 			continue
 		}
 		if meant := b.unmatched.MeantEvent(name); meant != "" { // A later step may still wait for this name.
-			b.o.Symptoms.Notify(notice.Notice{
-				Kind: notice.Hint, Title: "no step has taken the event " + name + " yet", Cause: "did you mean " + meant + "?", Instance: req.GetInstanceId(),
+			b.o.Symptoms.Notify(symptom.Notice{
+				Kind: symptom.NoticeHint, Title: "no step has taken the event " + name + " yet", Cause: "did you mean " + meant + "?", Instance: req.GetInstanceId(),
 			})
 		}
 	}
@@ -43,8 +42,8 @@ func (b *Block) hintAtUnknownWait(ctx context.Context) []symptom.Symptom {
 		return nil
 	}
 	if p := workflowhistory.ProgressOf(instance.History); p.Ended == nil && p.Stall == nil && p.Suspension == nil {
-		b.o.Symptoms.Notify(notice.Notice{
-			Kind: notice.Hint, Title: "the workflow " + p.Started.GetExecutionStarted().GetName() + " waits without an open step", Instance: *id,
+		b.o.Symptoms.Notify(symptom.Notice{
+			Kind: symptom.NoticeHint, Title: "the workflow " + p.Started.GetExecutionStarted().GetName() + " waits without an open step", Instance: *id,
 			Cause:  "that is right if it waits for an event",
 			Remedy: "otherwise it awaits a task that is not from its context, such as Task.Delay: use a timer or an activity",
 		})

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 )
 
 // Watch returns a logger that writes to log without the served secrets, and records its errors. So a driver or a block
@@ -42,7 +41,7 @@ func (w watcher) Handle(ctx context.Context, record slog.Record) error {
 		w.recorder.Expect()
 	}
 	if what, ok := ctx.Value(outageKey{}).(string); ok {
-		defer w.recorder.Notify(notice.Notice{Kind: notice.Outage, Name: what})
+		defer w.recorder.Notify(symptom.Notice{Kind: symptom.NoticeOutage, Name: what})
 	}
 	if record.Level < slog.LevelError {
 		return w.Handler.Handle(ctx, record)

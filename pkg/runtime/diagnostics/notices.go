@@ -15,7 +15,6 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
@@ -39,7 +38,7 @@ type notifier struct {
 	limits *lru.Cache
 
 	mu   sync.Mutex
-	sent map[notice.Notice]bool
+	sent map[symptom.Notice]bool
 
 	// expected is set by Expect, and cleared by the next review.
 	expected atomic.Bool
@@ -54,8 +53,8 @@ type notifier struct {
 // EnableNotices makes the Recorder write notices to log. Call it before the sidecar runs.
 func (r *Recorder) EnableNotices(log *slog.Logger) {
 	if log.Enabled(context.Background(), slog.LevelWarn) {
-		r.notifier = &notifier{log: log.With("scope", notice.Scope), limits: lru.New(maxSubjects), sent: make(map[notice.Notice]bool)}
-		r.Notify(notice.Notice{Kind: notice.Starting})
+		r.notifier = &notifier{log: log.With("scope", symptom.NoticeScope), limits: lru.New(maxSubjects), sent: make(map[symptom.Notice]bool)}
+		r.Notify(symptom.Notice{Kind: symptom.NoticeStarting})
 	}
 }
 
@@ -70,7 +69,7 @@ func (r *Recorder) Expect() {
 }
 
 // Notify tells the terminal of "dapr run", which sums up repeats. It blocks as long as a line of the log would.
-func (r *Recorder) Notify(n notice.Notice) {
+func (r *Recorder) Notify(n symptom.Notice) {
 	if !r.Notifies() || !r.notifier.allows(n.Title) {
 		return
 	}
@@ -100,11 +99,11 @@ func (n *notifier) allows(title string) bool {
 }
 
 // NotifyOnce sends a notice that has only a name, unless it has been sent before.
-func (r *Recorder) NotifyOnce(kind notice.Kind, name string) {
+func (r *Recorder) NotifyOnce(kind symptom.NoticeKind, name string) {
 	if !r.Notifies() {
 		return
 	}
-	n := notice.Notice{Kind: kind, Name: name}
+	n := symptom.Notice{Kind: kind, Name: name}
 	r.notifier.mu.Lock()
 	isNew := !r.notifier.sent[n] && len(r.notifier.sent) < maxOnce
 	if isNew {
@@ -151,7 +150,7 @@ func (r *Recorder) notifyOfSymptoms(ctx context.Context) {
 		current[s.Subject] = true
 		if !r.notifier.lasting[s.Subject] && ctx.Err() == nil {
 			s.Error = secrettext.MaskOutput(s.Error)
-			r.Notify(notice.Notice{Kind: notice.Lasting, Symptom: &s})
+			r.Notify(symptom.Notice{Kind: symptom.NoticeLasting, Symptom: &s})
 		}
 	}
 	r.notifier.lasting = current

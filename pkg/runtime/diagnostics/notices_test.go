@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -25,9 +24,9 @@ func TestAFloodOfNoticesHidesNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, out := notifying()
 		for range 1000 {
-			r.Notify(notice.Notice{Kind: notice.Failure, Title: "flood"})
+			r.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "flood"})
 		}
-		r.Notify(notice.Notice{Kind: notice.Failure, Title: "rare", Cause: "postgres://me:hunter2@db/shop"})
+		r.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "rare", Cause: "postgres://me:hunter2@db/shop"})
 		require.Equal(t, 100, strings.Count(out.String(), "flood"))
 		require.Contains(t, out.String(), "rare")
 		require.NotContains(t, out.String(), "hunter2")
@@ -61,7 +60,7 @@ func TestANoticeHidesKeysButNoPathsOrIDs(t *testing.T) {
 	const place, id = "/home/ann/sk-learn-experiments-2/app.py:14", "8da4dab25a224b32a9df319fde5f8754"
 	fake := strings.Repeat("fake", 5)
 	r, out := notifying()
-	r.Notify(notice.Notice{Kind: notice.Failure, At: place, Cause: "/srv/shop/" + id + ".json has sk_live_" + fake + " and eyJ" + fake + "." + fake + "." + fake})
+	r.Notify(symptom.Notice{Kind: symptom.NoticeFailure, At: place, Cause: "/srv/shop/" + id + ".json has sk_live_" + fake + " and eyJ" + fake + "." + fake + "." + fake})
 	require.Contains(t, out.String(), "/srv/shop/"+id+".json has *** and ***")
 	require.Contains(t, out.String(), place)
 	require.NotContains(t, out.String(), fake)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 )
 
@@ -56,7 +55,7 @@ func (r *Recorder) RecordRequest(operation, component string, err error, relayed
 func (r *Recorder) notifyOfRefusal(operation string, verdict outcome.Verdict, e *apierror.Error) {
 	losesEvent := e.HTTP == http.StatusNotFound && strings.HasPrefix(operation, "RaiseEvent")
 	if verdict == outcome.Refused || losesEvent {
-		r.Notify(notice.Notice{Kind: notice.Failure, Title: "the sidecar has refused a request (" + operation + ")", Cause: e.Message})
+		r.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "the sidecar has refused a request (" + operation + ")", Cause: e.Message})
 	}
 }
 

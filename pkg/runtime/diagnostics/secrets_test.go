@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -48,7 +48,7 @@ func TestAServedSecretIsInNoReport(t *testing.T) {
 	err := errors.New("no key " + served)
 	log.Warn(err.Error())
 	log.Info("an event waits", "error", err)
-	r.Notify(notice.Notice{Kind: notice.Failure, Title: "a call has failed", Cause: err.Error()})
+	r.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "a call has failed", Cause: err.Error()})
 	r.Broken(topic, "", err)
 	fmt.Fprint(out, r.Report(t.Context()))
 	require.Equal(t, 4, strings.Count(out.String(), "no key ***"), out.String())

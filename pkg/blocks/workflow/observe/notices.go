@@ -7,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/history/replay"
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
 // Stalled tells "dapr run" why an instance has stalled.
@@ -32,25 +32,25 @@ func (o *Observer) Stalled(started *protos.HistoryEvent, stall *protos.Execution
 }
 
 // notifyOfFailure sends n with the error of a workflow or an activity.
-func (o *Observer) notifyOfFailure(n notice.Notice, failure *protos.TaskFailureDetails) {
+func (o *Observer) notifyOfFailure(n symptom.Notice, failure *protos.TaskFailureDetails) {
 	if o != nil && o.o.Symptoms.Notifies() {
 		o.o.Symptoms.Notify(withError(n, failure, failure.GetStackTrace().GetValue()))
 	}
 }
 
-func noticeOfInstance(e *protos.ExecutionStartedEvent, predicate string) notice.Notice {
+func noticeOfInstance(e *protos.ExecutionStartedEvent, predicate string) symptom.Notice {
 	id := e.GetWorkflowInstance().GetInstanceId()
-	return notice.Notice{Kind: notice.Failure, Title: "the workflow " + e.GetName() + " " + predicate, Instance: id, Variant: id}
+	return symptom.Notice{Kind: symptom.NoticeFailure, Title: "the workflow " + e.GetName() + " " + predicate, Instance: id, Variant: id}
 }
 
-func noticeOfActivity(req *protos.ActivityRequest) notice.Notice {
-	return notice.Notice{
-		Kind: notice.Failure, Title: "an attempt of the activity " + req.GetName() + " has failed",
+func noticeOfActivity(req *protos.ActivityRequest) symptom.Notice {
+	return symptom.Notice{
+		Kind: symptom.NoticeFailure, Title: "an attempt of the activity " + req.GetName() + " has failed",
 		Instance: req.GetWorkflowInstance().GetInstanceId(), IsAttempt: true,
 	}
 }
 
-func withError(n notice.Notice, failure *protos.TaskFailureDetails, stack string) notice.Notice {
+func withError(n symptom.Notice, failure *protos.TaskFailureDetails, stack string) symptom.Notice {
 	n.ErrorType = failure.GetErrorType()
 	n.Cause = failure.GetErrorMessage()
 	if frame, found := workersdk.OwnFrame(stack); found {

@@ -26,7 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -361,7 +361,7 @@ func (r *run) launchSidecar(out *logs.Output) error {
 	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
 	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
 	cmd.Env = append(cmd.Env, "DAPR_APP_PORT_TAKEN_FILE="+r.supervisor.TakenPortFile(), "DAPR_APP_OWNER_PID="+r.appOwner())
-	cmd.Env = append(cmd.Env, notice.Variable+"="+strconv.FormatBool(r.Adviser != nil))
+	cmd.Env = append(cmd.Env, symptom.NoticeVariable+"="+strconv.FormatBool(r.Adviser != nil))
 	cmd.Dir = r.ComponentDir()
 	release, err := r.ports.give(cmd)
 	if err != nil {

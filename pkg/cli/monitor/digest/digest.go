@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -73,8 +73,8 @@ func (d *Digest) Read(appID, line string, logIsShown bool) runner.LineUse {
 	switch {
 	case fields == nil:
 		return runner.ShowLine
-	case fields["scope"] == notice.Scope:
-		var n notice.Notice
+	case fields["scope"] == symptom.NoticeScope:
+		var n symptom.Notice
 		if json.Unmarshal([]byte(fields["msg"]), &n) == nil {
 			d.take(d.app(appID), n)
 		}
@@ -102,35 +102,35 @@ func (d *Digest) app(id string) *runner.RunOptions {
 	return nil
 }
 
-func (d *Digest) take(app *runner.RunOptions, n notice.Notice) {
+func (d *Digest) take(app *runner.RunOptions, n symptom.Notice) {
 	switch n.Kind {
-	case notice.Failure, notice.Hint:
+	case symptom.NoticeFailure, symptom.NoticeHint:
 		if n.IsAttempt && d.hasAbsentApp(app) {
 			return
 		}
 		n.Remedy = cmp.Or(n.Remedy, d.suggestApp(n.Name))
 		d.show(ofNotice(app.AppID, n))
-	case notice.Unreached:
+	case symptom.NoticeUnreached:
 		// The run reports an app of its own that fails to start. Nobody else may notice another app's wrong port.
 		if callee := d.app(n.Name); callee == nil || len(callee.Command) == 0 {
-			n.Kind = notice.Hint
+			n.Kind = symptom.NoticeHint
 			d.show(ofNotice(app.AppID, n))
 		} else {
 			d.remember(app, n)
 		}
-	case notice.Lasting:
+	case symptom.NoticeLasting:
 		if n.Symptom != nil && d.isNews(app, *n.Symptom) {
 			d.show(ofSymptom(app.AppID, *n.Symptom))
 		}
-	case notice.Started:
+	case symptom.NoticeStarted:
 		d.checkDefaults(app)
 		d.remember(app, n)
-	case notice.Outage:
+	case symptom.NoticeOutage:
 		if n.Name == "actors" || n.Name == "workflows" {
 			d.explainActorStore(app)
 		}
 		d.remember(app, n)
-	case notice.UnusedConfiguration:
+	case symptom.NoticeUnusedConfiguration:
 		d.checkConfiguration(app, n.Name)
 	default:
 		d.remember(app, n)
@@ -138,21 +138,21 @@ func (d *Digest) take(app *runner.RunOptions, n notice.Notice) {
 }
 
 // remember takes from a notice what later checks need.
-func (d *Digest) remember(app *runner.RunOptions, n notice.Notice) {
+func (d *Digest) remember(app *runner.RunOptions, n symptom.Notice) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch n.Kind {
-	case notice.Starting:
+	case symptom.NoticeStarting:
 		d.starting[app.AppID]++
-	case notice.Started:
+	case symptom.NoticeStarted:
 		d.starting[app.AppID]--
-	case notice.Outage:
+	case symptom.NoticeOutage:
 		if outage := "the " + n.Name + " of " + app.AppID; !slices.Contains(d.outages, outage) {
 			d.outages = append(d.outages, outage)
 		}
-	case notice.Unreached:
+	case symptom.NoticeUnreached:
 		d.unreached = time.Now()
-	case notice.Published:
+	case symptom.NoticePublished:
 		d.published = append(d.published, publication{app: app, topic: n.Name, at: time.Now()})
 	default:
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -38,9 +37,9 @@ func (s *terminal) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func (s *terminal) notify(n notice.Notice) {
+func (s *terminal) notify(n symptom.Notice) {
 	message, _ := json.Marshal(n)
-	s.log.Warn(string(message), "scope", notice.Scope)
+	s.log.Warn(string(message), "scope", symptom.NoticeScope)
 }
 
 // after lets virtual time pass, and returns the new lines.
@@ -90,7 +89,7 @@ func TestAWarningIsShownOnceAndSummedUp(t *testing.T) {
 func TestFailedWorkflows(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		fail := func(id string) {
-			s.notify(notice.Notice{Kind: notice.Failure, Title: "it has failed", Instance: id, Variant: id, ErrorType: "KeyError", Cause: "'totl'\a", At: "app.py:3"})
+			s.notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "it has failed", Instance: id, Variant: id, ErrorType: "KeyError", Cause: "'totl'\a", At: "app.py:3"})
 		}
 		for i := range 50 {
 			fail(fmt.Sprint("o", i))
@@ -110,10 +109,10 @@ func TestFailedWorkflows(t *testing.T) {
 
 func TestOneMistakeGetsOneMessage(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
-		s.notify(notice.Notice{Kind: notice.Failure, Title: "no stor", Cause: "did you mean store?", Explains: "stor"})
+		s.notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "no stor", Cause: "did you mean store?", Explains: "stor"})
 		s.log.Warn("API call failed", "error", "stor is not found")
 		r.Equal([]string{"shop: no stor: did you mean store?"}, s.after(time.Minute))
-		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Component}, Error: "did you mean store?"}})
+		s.notify(symptom.Notice{Kind: symptom.NoticeLasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Component}, Error: "did you mean store?"}})
 		for _, s.app = range []string{"shop", "cart"} {
 			s.log.Error("a.yaml:4: wrong")
 			s.log.Error("a.yaml:9: wrong")
@@ -124,7 +123,7 @@ func TestOneMistakeGetsOneMessage(t *testing.T) {
 
 func TestARefusalIsNotRepeatedAfterItsFix(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
-		s.notify(notice.Notice{Kind: notice.Failure, Title: "refused", Cause: "stor is not found"})
+		s.notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "refused", Cause: "stor is not found"})
 		s.digest.Changed()
 		r.Len(s.after(time.Minute), 1)
 		s.log.Warn("the API keeps refusing requests", "error", "stor is not found")
@@ -148,7 +147,7 @@ func TestAnUnreadTopicSaysWhenToSubscribe(t *testing.T) {
 func TestOnlyAScopeOfNoAppIsAMistake(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		for _, name := range []string{"cart", "shpo"} {
-			s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Scope, Name: name}, Error: "why"}})
+			s.notify(symptom.Notice{Kind: symptom.NoticeLasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Scope, Name: name}, Error: "why"}})
 		}
 		r.Equal([]string{"shop: A resource is scoped to shpo, which does not run: why"}, s.after(0))
 	})
@@ -156,7 +155,7 @@ func TestOnlyAScopeOfNoAppIsAMistake(t *testing.T) {
 
 func TestAWorkerWhoseAppDoesNotListenIsShown(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
-		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: "why"}})
+		s.notify(symptom.Notice{Kind: symptom.NoticeLasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: "why"}})
 		r.Equal([]string{"shop: A replica of shop has a workflow worker, but is not ready: why"}, s.after(time.Minute))
 	})
 }
@@ -175,7 +174,7 @@ func TestTheSecretsOfTheProjectAreHidden(t *testing.T) {
 		stop := s.digest.Open(t.Context(), []runner.RunOptions{shop}, s)
 		defer stop()
 		for range 2 {
-			s.notify(notice.Notice{Kind: notice.Failure, Title: "a call has failed", Cause: "cannot log in with from-a-store"})
+			s.notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "a call has failed", Cause: "cannot log in with from-a-store"})
 		}
 		s.log.Warn("event dropped", "error", "cannot reach /botfrom-a-variable/send")
 		require.Equal(t, []string{
@@ -211,7 +210,7 @@ func TestTheTokensOfAURLAreHidden(t *testing.T) {
 
 func TestOtherLinesAreLeftAlone(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
-		s.log.Info("level=warning scope=" + notice.Scope)
+		s.log.Info("level=warning scope=" + symptom.NoticeScope)
 		r.Equal(runner.ShowLine, s.use)
 		telemetry.Fatal(s.log, "an error")
 		r.Equal(runner.ShowLine, s.use)
@@ -236,7 +235,7 @@ func TestASubscribersReasonIsShownOnceAsText(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		s.log.Warn("event is sent again", "error", "POST /e responded with 422", "attempt", 1, "response", "no\ntotal\x1b[2J")
 		failing := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Events}, Error: "POST /e responded with 422: no total\x1b[2J"}
-		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &failing})
+		s.notify(symptom.Notice{Kind: symptom.NoticeLasting, Symptom: &failing})
 		r.Equal([]string{`shop: event is sent again (attempt 1): POST /e responded with 422: no total\x1b[2J`}, s.after(time.Minute))
 	})
 }
@@ -244,7 +243,7 @@ func TestASubscribersReasonIsShownOnceAsText(t *testing.T) {
 func TestAnUnreachedAppIsAHintUnlessTheRunHasStartedIt(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		for _, name := range []string{"cart", "shop", "mail"} {
-			s.notify(notice.Notice{Kind: notice.Unreached, Name: name, Title: name + " is away"})
+			s.notify(symptom.Notice{Kind: symptom.NoticeUnreached, Name: name, Title: name + " is away"})
 		}
 		r.Equal([]string{"hint: shop: shop is away", "hint: shop: mail is away"}, s.after(time.Minute))
 	})
@@ -252,10 +251,10 @@ func TestAnUnreachedAppIsAHintUnlessTheRunHasStartedIt(t *testing.T) {
 
 func TestAnAttemptMayFailWhileAnAppOfTheRunIsAway(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
-		attempt := notice.Notice{Kind: notice.Failure, Title: "an attempt has failed", Cause: "status 500", IsAttempt: true}
-		s.notify(notice.Notice{Kind: notice.Unreached, Name: "cart", Title: "cart is away"})
+		attempt := symptom.Notice{Kind: symptom.NoticeFailure, Title: "an attempt has failed", Cause: "status 500", IsAttempt: true}
+		s.notify(symptom.Notice{Kind: symptom.NoticeUnreached, Name: "cart", Title: "cart is away"})
 		s.notify(attempt)
-		s.notify(notice.Notice{Kind: notice.Failure, Title: "the workflow has failed"})
+		s.notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "the workflow has failed"})
 		r.Equal([]string{"shop: the workflow has failed"}, s.after(time.Minute))
 		s.notify(attempt)
 		r.Equal([]string{"shop: an attempt has failed: status 500"}, s.after(0))

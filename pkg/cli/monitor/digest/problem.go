@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notice"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
@@ -105,10 +104,10 @@ func attributes(fields map[string]string) string {
 	return " (" + oneLine(strings.Join(all, ", ")) + ")"
 }
 
-func ofNotice(app string, n notice.Notice) problem {
+func ofNotice(app string, n symptom.Notice) problem {
 	p := problem{
 		app: app, group: n.Title, variant: cmp.Or(n.Variant, withoutNumbers(n.Cause)),
-		explains: cmp.Or(n.Explains, n.Cause), isHint: n.Kind == notice.Hint,
+		explains: cmp.Or(n.Explains, n.Cause), isHint: n.Kind == symptom.NoticeHint,
 	}
 	if n.At != "" {
 		p.details = append(p.details, "at "+n.At)
