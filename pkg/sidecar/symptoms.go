@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/processinfo"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
@@ -22,7 +21,7 @@ import (
 // symptomsBlock serves the Recorder. That cannot import the servers, because outbound imports it.
 type symptomsBlock struct {
 	*diagnostics.Recorder
-	process processinfo.Info
+	process symptom.ProcessInfo
 }
 
 var (
@@ -39,14 +38,14 @@ func (b symptomsBlock) Routes() []httpapi.Route {
 }
 
 func (b symptomsBlock) serve(w http.ResponseWriter, r *http.Request) error {
-	if r.URL.RawQuery == processinfo.Query {
+	if r.URL.RawQuery == symptom.ProcessQuery {
 		return httpapi.WriteJSON(w, http.StatusOK, b.process)
 	}
 	return b.ServeReport(w, r)
 }
 
 func (s *Sidecar) symptomsBlock() symptomsBlock {
-	return symptomsBlock{s.symptoms, processinfo.Info{Namespace: s.o.Namespace, Started: s.started}}
+	return symptomsBlock{s.symptoms, symptom.ProcessInfo{Namespace: s.o.Namespace, Started: s.started}}
 }
 
 // recordAbsent notes a call of a component that the app does not have.

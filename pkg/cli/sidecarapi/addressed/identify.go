@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/processinfo"
 )
 
 const (
@@ -85,8 +84,8 @@ func (s *Sidecar) readMetadata(ctx context.Context) error {
 }
 
 func (s *Sidecar) readProcess(ctx context.Context) error {
-	var process processinfo.Info
-	err := s.get(ctx, symptom.Path+"?"+processinfo.Query, &process)
+	var process symptom.ProcessInfo
+	err := s.get(ctx, symptom.Path+"?"+symptom.ProcessQuery, &process)
 	if _, noResponse := errors.AsType[*url.Error](err); noResponse { // Any refusal only means that it does not tell.
 		return err
 	}
