@@ -6,7 +6,7 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -17,7 +17,7 @@ func (s *Sidecar) notReceiving() (all []string) {
 	if s.watchedApp().State() == app.Down {
 		all = append(all, s.app.Describe(app.Down))
 	}
-	for _, e := range notreceiving.Read(s.describe().GetExtendedMetadata()) {
+	for _, e := range symptom.ReadNotReceiving(s.describe().GetExtendedMetadata()) {
 		all = append(all, e.String())
 	}
 	return all

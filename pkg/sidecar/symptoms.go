@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
@@ -141,7 +140,7 @@ func (s *Sidecar) cutOffSubscriptions(context.Context) (found []symptom.Symptom)
 	if s.appOutage.Load() != nil {
 		return nil
 	}
-	for _, e := range notreceiving.Read(s.describe().GetExtendedMetadata()) {
+	for _, e := range symptom.ReadNotReceiving(s.describe().GetExtendedMetadata()) {
 		if time.Since(e.Since) >= symptom.Patience {
 			subject := symptom.Subject{Kind: symptom.NotReceiving, Name: e.Component, Topic: e.Topic}
 			found = append(found, symptom.Symptom{Subject: subject, Error: e.Reason, Since: e.Since})

@@ -12,7 +12,7 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
@@ -46,7 +46,7 @@ func (l *List) Describe(res *runtimev1.GetMetadataResponse) {
 	for s := range l.statuses.Range {
 		if e, failing := s.(*Status).entry(); failing {
 			e.Kind = l.Kind
-			notreceiving.Add(res, e)
+			symptom.AddNotReceiving(res, e)
 		}
 	}
 }
@@ -121,14 +121,14 @@ func (s *Status) set(part string, err error, until time.Time) {
 }
 
 // entry returns the oldest failure that has not ended.
-func (s *Status) entry() (e notreceiving.Entry, failing bool) {
+func (s *Status) entry() (e symptom.NotReceivingEntry, failing bool) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.failures {
 		older := !failing || f.since.Before(e.Since)
 		if older && !f.endedBefore(now) {
-			e = notreceiving.Entry{Component: s.component, Topic: s.topic, Reason: f.reason, Since: f.since.UTC()}
+			e = symptom.NotReceivingEntry{Component: s.component, Topic: s.topic, Reason: f.reason, Since: f.since.UTC()}
 			failing = true
 		}
 	}

@@ -10,14 +10,14 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
-func entries(l *driverreport.List) []notreceiving.Entry {
+func entries(l *driverreport.List) []symptom.NotReceivingEntry {
 	res := new(runtimev1.GetMetadataResponse)
 	l.Describe(res)
-	return notreceiving.Read(res.GetExtendedMetadata())
+	return symptom.ReadNotReceiving(res.GetExtendedMetadata())
 }
 
 func TestAFailureKeepsItsStartUntilItHasEnded(t *testing.T) {
@@ -32,7 +32,7 @@ func TestAFailureKeepsItsStartUntilItHasEnded(t *testing.T) {
 		require.Empty(t, entries(&l))
 		time.Sleep(time.Second)
 		s.Set(errors.New("again"))
-		require.Equal(t, []notreceiving.Entry{{Component: "bus", Topic: "orders", Reason: "again", Since: start}}, entries(&l))
+		require.Equal(t, []symptom.NotReceivingEntry{{Component: "bus", Topic: "orders", Reason: "again", Since: start}}, entries(&l))
 
 		s.Set(nil)
 		time.Sleep(time.Minute)

@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -266,7 +266,7 @@ func (in *inbox) expect(data ...string) {
 func (in *inbox) problem() string {
 	res := new(runtimev1.GetMetadataResponse)
 	in.statuses.Describe(res)
-	for _, e := range notreceiving.Read(res.GetExtendedMetadata()) {
+	for _, e := range symptom.ReadNotReceiving(res.GetExtendedMetadata()) {
 		return e.Reason
 	}
 	return ""

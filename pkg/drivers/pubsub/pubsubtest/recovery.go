@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
-	"github.com/hyperdapr/dapr/pkg/protocol/symptom/notreceiving"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
@@ -64,10 +64,10 @@ func BindingRecovers(t *testing.T, binding bindings.InputOutputBinding, fault Fa
 // run causes the fault. probe sends an event with the mark, and reports whether such an event has arrived.
 func (f *Fault) run(t *testing.T, describe func(*runtimev1.GetMetadataResponse), probe func(mark string) bool) {
 	t.Helper()
-	problems := func() []notreceiving.Entry {
+	problems := func() []symptom.NotReceivingEntry {
 		res := new(runtimev1.GetMetadataResponse)
 		describe(res)
-		return notreceiving.Read(res.GetExtendedMetadata())
+		return symptom.ReadNotReceiving(res.GetExtendedMetadata())
 	}
 	probeSlowly := func(mark string) bool {
 		time.Sleep(200 * time.Millisecond)

@@ -1,6 +1,4 @@
-// Package notreceiving is how a sidecar's metadata lists the subscriptions and input bindings that cannot receive events.
-// Each is one value of the extended metadata, which exists only while the problem lasts.
-package notreceiving
+package symptom
 
 import (
 	"cmp"
@@ -13,11 +11,14 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 )
 
+// This file is how a sidecar's metadata lists the subscriptions and input bindings that cannot receive events.
+// Each is one value of the extended metadata, which exists only while the problem lasts.
+
 // prefix begins the keys. The component and the topic follow.
 const prefix = "notReceiving/"
 
-// Entry is a subscription or an input binding that cannot receive events.
-type Entry struct {
+// NotReceivingEntry is a subscription or an input binding that cannot receive events.
+type NotReceivingEntry struct {
 	Component string `json:"component"`
 	// Kind is "configuration store" for one whose subscription gets no changes, and else empty.
 	Kind string `json:"kind,omitempty"`
@@ -30,15 +31,15 @@ type Entry struct {
 }
 
 // String returns what cannot receive, and why.
-func (e Entry) String() string {
+func (e NotReceivingEntry) String() string {
 	if e.Topic == "" {
 		return cmp.Or(e.Kind, "binding") + " " + e.Component + ": " + e.Reason
 	}
 	return "topic " + e.Topic + " of " + e.Component + ": " + e.Reason
 }
 
-// Add adds the entry to the metadata.
-func Add(res *runtimev1.GetMetadataResponse, e Entry) {
+// AddNotReceiving adds the entry to the metadata.
+func AddNotReceiving(res *runtimev1.GetMetadataResponse, e NotReceivingEntry) {
 	if res.ExtendedMetadata == nil {
 		res.ExtendedMetadata = make(map[string]string)
 	}
@@ -46,13 +47,13 @@ func Add(res *runtimev1.GetMetadataResponse, e Entry) {
 	res.ExtendedMetadata[prefix+e.Component+"/"+e.Topic] = string(value)
 }
 
-// Read returns the entries of a sidecar's extended metadata, sorted by component and topic.
-func Read(extended map[string]string) (all []Entry) {
+// ReadNotReceiving returns the entries of a sidecar's extended metadata, sorted by component and topic.
+func ReadNotReceiving(extended map[string]string) (all []NotReceivingEntry) {
 	for _, key := range slices.Sorted(maps.Keys(extended)) {
 		if !strings.HasPrefix(key, prefix) {
 			continue
 		}
-		var e Entry
+		var e NotReceivingEntry
 		if err := json.Unmarshal([]byte(extended[key]), &e); err == nil { // an app can set any key
 			all = append(all, e)
 		}
