@@ -25,7 +25,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -78,7 +77,7 @@ type Sidecar struct {
 	test      *testapi.Mode
 	leaveTest func() error
 	// kept is nil outside "dapr dashboard --kept".
-	kept *keptapp.App
+	kept *testapi.KeptApp
 
 	ready      *health.Readiness
 	drain      *drain
@@ -156,7 +155,7 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 		s.secret = rand.Text()
 	}
 	if s.test, err = testapi.Join(env.get(testapi.Env)); err == nil {
-		s.kept, err = keptapp.Read(env.get(keptapp.Env))
+		s.kept, err = testapi.ReadKeptApp(env.get(testapi.KeptAppEnv))
 	}
 	if err == nil {
 		err = s.join()

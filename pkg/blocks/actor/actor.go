@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -90,7 +90,7 @@ type Options struct {
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
 	// Kept is nil unless the sidecar shows the data of a stopped app.
-	Kept *keptapp.App
+	Kept *testapi.KeptApp
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
 	// Symptoms records failed calls and reminders. It may be nil.

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -38,7 +38,7 @@ func TestASchedulerThatHasNeverRespondedMayHaveEvents(t *testing.T) {
 }
 
 func TestTheSidecarOfAStoppedAppCountsNoDelayedEvents(t *testing.T) {
-	b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1"), Scheduler: absentScheduler{inUse: true}, Kept: new(keptapp.App)})
+	b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1"), Scheduler: absentScheduler{inUse: true}, Kept: new(testapi.KeptApp)})
 	var l topicapi.Listing
 	b.countDelayed(t.Context(), &l, "")
 	require.Equal(t, topicapi.Listing{CanDelay: true, AppStopped: true}, l)

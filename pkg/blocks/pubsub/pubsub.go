@@ -23,7 +23,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -86,7 +85,7 @@ type Options struct {
 	// Limiter counts the limits of subscriptions, and ends with the block. Nil means that they apply to this sidecar alone.
 	Limiter *limiter.Limiter
 	// Kept is nil unless the sidecar shows the data of a stopped app.
-	Kept *keptapp.App
+	Kept *testapi.KeptApp
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
 	// Test is used if Hooks is nil.

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
@@ -19,6 +19,6 @@ func TestEventsOfAKeptTestRunAreNotOverdue(t *testing.T) {
 	src := source.Source{Layout: layout.Layout{Root: t.TempDir()}}
 	late := delayedevents.Topic{Instances: 1, Delayed: topicapi.Delayed{Next: time.Now().Add(-time.Hour)}}
 	require.Contains(t, attention.WhyOverdue(src, late), "has been due for 1h")
-	require.NoError(t, os.MkdirAll(keptapp.Folder(src.Layout.Root), 0o700))
+	require.NoError(t, os.MkdirAll(testapi.KeptAppsFolder(src.Layout.Root), 0o700))
 	require.Empty(t, attention.WhyOverdue(src, late))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // startKept starts a sidecar without an app for each app that has run and does not run: only a sidecar can read
@@ -45,7 +45,7 @@ func (opts *options) startKept(ctx context.Context, src source.Source) (stop fun
 	for _, id := range slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(running, id) }) {
 		o, end := o, make(chan os.Signal, 1)
 		o.AppID, ends = id, append(ends, end)
-		o.Env = append(slices.Clone(o.Env), keptapp.Env+"="+keptapp.File(src.Layout.Root, id))
+		o.Env = append(slices.Clone(o.Env), testapi.KeptAppEnv+"="+testapi.KeptAppFile(src.Layout.Root, id))
 		wg.Go(func() {
 			if _, err := runner.Run(context.WithoutCancel(ctx), o, runner.Streams{Out: io.Discard, Err: io.Discard, Signals: end, Report: silence{}}); err != nil {
 				opts.Status.Warning("The data of %s cannot be read: %s", id, err)

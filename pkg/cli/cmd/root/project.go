@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // followProject sets --namespace, unless it is typed, to that of the project in the working directory. Elsewhere it
@@ -50,5 +50,5 @@ func followProject(cmd *cobra.Command, args []string, f *cmdutil.Factory) error 
 // isTestEnvironment reports whether a runtime directory is one of "dapr test". Its apps share nothing with others, so
 // they do not run in their project's namespace.
 func isTestEnvironment(l layout.Layout) bool {
-	return strings.HasPrefix(filepath.Base(filepath.Dir(l.Root)), testclock.RunPrefix) || layout.Exists(keptapp.Folder(l.Root))
+	return strings.HasPrefix(filepath.Base(filepath.Dir(l.Root)), testclock.RunPrefix) || layout.Exists(testapi.KeptAppsFolder(l.Root))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -35,10 +35,10 @@ func (e *environment) describeKeptApps(ctx context.Context) {
 		if err != nil {
 			continue // The app has ended.
 		}
-		describe := func(c sidecarapi.Client) (keptapp.App, error) { return describeApp(ctx, c) }
+		describe := func(c sidecarapi.Client) (testapi.KeptApp, error) { return describeApp(ctx, c) }
 		kept, err := sidecars.Ask(ctx, found.Set[0], describe)
 		if err == nil {
-			err = kept.Write(keptapp.File(e.layout.Root, app.AppID))
+			err = kept.Write(testapi.KeptAppFile(e.layout.Root, app.AppID))
 		}
 		if err != nil {
 			e.opts.Warn("The kept run may not show the dead letters and actors of %s: %v", app.AppID, err)
@@ -47,15 +47,15 @@ func (e *environment) describeKeptApps(ctx context.Context) {
 }
 
 // describeApp asks a sidecar for its subscriptions with dead letters, and for its active actors.
-func describeApp(ctx context.Context, c sidecarapi.Client) (keptapp.App, error) {
-	kept := keptapp.App{Actors: make(map[string][]string)}
+func describeApp(ctx context.Context, c sidecarapi.Client) (testapi.KeptApp, error) {
+	kept := testapi.KeptApp{Actors: make(map[string][]string)}
 	m, err := c.Metadata(ctx)
 	if err != nil {
 		return kept, err
 	}
 	for _, s := range m.Subscriptions {
 		if s.DeadLetterTopic != "" {
-			kept.Subscriptions = append(kept.Subscriptions, keptapp.Subscription{PubSub: s.Pubsub, Topic: s.Topic, DeadLetterTopic: s.DeadLetterTopic})
+			kept.Subscriptions = append(kept.Subscriptions, testapi.KeptSubscription{PubSub: s.Pubsub, Topic: s.Topic, DeadLetterTopic: s.DeadLetterTopic})
 		}
 	}
 	for _, t := range m.Actors.Hosted {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -24,7 +24,7 @@ func Reopen(l layout.Layout) (release func(), err error) {
 		}
 	}
 	service := l.LocalService()
-	if !layout.Exists(keptapp.Folder(l.Root)) || localservice.Running(service) {
+	if !layout.Exists(testapi.KeptAppsFolder(l.Root)) || localservice.Running(service) {
 		return release, nil
 	}
 	// Without its description, the service lets the system choose the port of the broker.

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // overdueAfter is how late a delayed event without a failed attempt may be. An app that is asleep needs time to wake.
@@ -29,7 +29,7 @@ func WhyOverdue(src source.Source, t delayedevents.Topic) string {
 		return t.Problem
 	case late < overdueAfter:
 		return ""
-	case src.OnMachine() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended publishes nothing
+	case src.OnMachine() && layout.Exists(testapi.KeptAppsFolder(src.Layout.Root)): // a test run that has ended publishes nothing
 		return ""
 	case t.Instances == 0:
 		return "No sidecar of " + t.AppID + " publishes them. They wait until one starts."

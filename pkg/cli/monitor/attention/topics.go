@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/keptapp"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -100,7 +100,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 		return ""
 	case row.ID == "" && !src.OnMachine() && time.Since(w.Oldest) < unseenPatience:
 		return ""
-	case src.OnMachine() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended delivers nothing
+	case src.OnMachine() && layout.Exists(testapi.KeptAppsFolder(src.Layout.Root)): // a test run that has ended delivers nothing
 		return ""
 	}
 	explained := slices.ContainsFunc(row.symptoms(), func(one symptom.Symptom) bool {
