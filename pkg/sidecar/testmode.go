@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binding"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -34,7 +33,7 @@ func (s *Sidecar) serveTest() (err error) {
 		}
 		return categories, nil
 	})
-	testapi.Handle(s.test, mockapi.EndpointsPath, func(context.Context, struct{}) (names []string, _ error) {
+	testapi.Handle(s.test, testapi.EndpointsPath, func(context.Context, struct{}) (names []string, _ error) {
 		if set := s.settings.Load(); set != nil {
 			for _, e := range resource.Select[*resource.HTTPEndpoint](set.Resources) {
 				names = append(names, e.Name())
@@ -42,7 +41,7 @@ func (s *Sidecar) serveTest() (err error) {
 		}
 		return names, nil
 	})
-	each(s.blocks, func(b *binding.Block) { testapi.Handle(s.test, mockapi.TriggerPath, b.Trigger) })
+	each(s.blocks, func(b *binding.Block) { testapi.Handle(s.test, testapi.TriggerPath, b.Trigger) })
 	s.leaveTest, err = s.test.Serve(s.o.AppID, parts...)
 	return err
 }

@@ -12,7 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/bindings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -27,8 +27,8 @@ type testMock struct {
 
 // newDriver returns the driver of a component, or that of its mock.
 func (b *Block) newDriver(spec component.Spec) (Driver, error) {
-	if token := spec.Metadata[mockapi.TokenSetting]; token != "" && b.o.Hooks != nil {
-		return &testMock{url: spec.Metadata[mockapi.URLSetting], token: token}, nil
+	if token := spec.Metadata[testapi.MockTokenSetting]; token != "" && b.o.Hooks != nil {
+		return &testMock{url: spec.Metadata[testapi.MockURLSetting], token: token}, nil
 	}
 	return Drivers.New(spec, component.DriverLog(b.log, spec))
 }
@@ -50,7 +50,7 @@ func (*testMock) Operations() []contrib.OperationKind { return []contrib.Operati
 
 // Invoke implements contrib.OutputBinding.
 func (m *testMock) Invoke(ctx context.Context, call *contrib.InvokeRequest) (*contrib.InvokeResponse, error) {
-	body, err := json.Marshal(mockapi.Call{Operation: string(call.Operation), Data: call.Data, Metadata: call.Metadata})
+	body, err := json.Marshal(testapi.MockCall{Operation: string(call.Operation), Data: call.Data, Metadata: call.Metadata})
 	if err != nil {
 		return nil, err
 	}
@@ -58,13 +58,13 @@ func (m *testMock) Invoke(ctx context.Context, call *contrib.InvokeRequest) (*co
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set(mockapi.TokenHeader, m.token)
+	req.Header.Set(testapi.MockTokenHeader, m.token)
 	res, err := m.transport.RoundTrip(req)
 	if err != nil {
 		return nil, fmt.Errorf("call the mock: %w", err)
 	}
 	defer res.Body.Close()
-	var result mockapi.Result
+	var result testapi.MockResult
 	switch err := json.NewDecoder(res.Body).Decode(&result); {
 	case err != nil:
 		return nil, fmt.Errorf("the mock responds with %s: %w", res.Status, err)
@@ -86,7 +86,7 @@ func (m *testMock) Read(ctx context.Context, handler contrib.Handler) error {
 
 // Trigger passes an event of a mocked binding to the app under "dapr test", and waits until the app is ready for it.
 // The result is nil if the app does not handle the binding.
-func (b *Block) Trigger(ctx context.Context, e mockapi.Event) (result *mockapi.Result, _ error) {
+func (b *Block) Trigger(ctx context.Context, e testapi.MockEvent) (result *testapi.MockResult, _ error) {
 	if b.o.App == nil || !b.bindings.Declared(e.Binding) {
 		return result, nil
 	}
@@ -106,7 +106,7 @@ func (b *Block) Trigger(ctx context.Context, e mockapi.Event) (result *mockapi.R
 		}
 	}
 	if *handler != nil {
-		result = new(mockapi.Result)
+		result = new(testapi.MockResult)
 		if result.Data, err = (*handler)(ctx, &contrib.ReadResponse{Data: e.Data, Metadata: e.Metadata}); err != nil {
 			result.Error = err.Error()
 		}

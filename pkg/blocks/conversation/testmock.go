@@ -14,7 +14,7 @@ import (
 	"github.com/tmc/langchaingo/llms"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks/testmock"
@@ -98,10 +98,10 @@ type recordedModel struct {
 
 // Converse implements contrib.Conversation.
 func (m *recordedModel) Converse(ctx context.Context, req *contrib.Request) (*contrib.Response, error) {
-	x := mockapi.Exchange{Question: questionOf(req)} // before the driver changes the request
+	x := testapi.Exchange{Question: questionOf(req)} // before the driver changes the request
 	resp, err := m.Conversation.Converse(ctx, req)
 	if refused, ok := errors.AsType[*modelapi.StatusError](err); ok {
-		x.Response = mockapi.Response{Status: refused.Status, Error: refused.Message}
+		x.Response = testapi.Response{Status: refused.Status, Error: refused.Message}
 		if pause := resiliency.RetryAfter(err); pause > 0 {
 			x.Response.Headers = map[string]string{retryAfterHeader: strconv.Itoa(int(pause.Seconds()))}
 		}
@@ -114,11 +114,11 @@ func (m *recordedModel) Converse(ctx context.Context, req *contrib.Request) (*co
 	return resp, err
 }
 
-func recordedResponse(resp *contrib.Response) mockapi.Response {
-	response := mockapi.Response{Model: resp.Model}
+func recordedResponse(resp *contrib.Response) testapi.Response {
+	response := testapi.Response{Model: resp.Model}
 	for _, output := range resp.Outputs {
 		for _, c := range output.Choices {
-			choice := mockapi.Choice{Content: c.Message.Content, FinishReason: c.FinishReason}
+			choice := testapi.Choice{Content: c.Message.Content, FinishReason: c.FinishReason}
 			if c.Message.ToolCallRequest != nil {
 				for _, call := range *c.Message.ToolCallRequest {
 					choice.ToolCalls = append(choice.ToolCalls, mockCall(call))
@@ -128,7 +128,7 @@ func recordedResponse(resp *contrib.Response) mockapi.Response {
 		}
 	}
 	if u := newUsage(resp.Usage); u != nil {
-		response.Usage = &mockapi.Usage{
+		response.Usage = &testapi.Usage{
 			PromptTokens: u.GetPromptTokens(), CompletionTokens: u.GetCompletionTokens(),
 			CachedTokens: u.GetPromptTokensDetails().GetCachedTokens(), ReasoningTokens: u.GetCompletionTokensDetails().GetReasoningTokens(),
 		}
@@ -137,14 +137,14 @@ func recordedResponse(resp *contrib.Response) mockapi.Response {
 }
 
 // questionOf describes a request that newRequest has made.
-func questionOf(req *contrib.Request) mockapi.Question {
-	p := mockapi.Prompt{Temperature: req.Temperature, ReasoningEffort: req.Metadata["reasoningEffort"]}
+func questionOf(req *contrib.Request) testapi.Question {
+	p := testapi.Prompt{Temperature: req.Temperature, ReasoningEffort: req.Metadata["reasoningEffort"]}
 	for _, m := range *req.Message {
 		p.Messages = append(p.Messages, mockMessage(m))
 	}
 	if req.Tools != nil {
 		for _, t := range *req.Tools {
-			p.Tools = append(p.Tools, mockapi.Tool{Name: t.Function.Name, Description: t.Function.Description, Parameters: mockJSON(t.Function.Parameters)})
+			p.Tools = append(p.Tools, testapi.Tool{Name: t.Function.Name, Description: t.Function.Description, Parameters: mockJSON(t.Function.Parameters)})
 		}
 	}
 	if req.ToolChoice != nil {
@@ -153,11 +153,11 @@ func questionOf(req *contrib.Request) mockapi.Question {
 	if req.ResponseFormatAsJSONSchema != nil {
 		p.ResponseFormat = mockJSON(req.ResponseFormatAsJSONSchema)
 	}
-	return mockapi.Question{Prompt: p}
+	return testapi.Question{Prompt: p}
 }
 
-func mockMessage(m llms.MessageContent) mockapi.Message {
-	message := mockapi.Message{Role: cmp.Or(roles[m.Role], string(m.Role))}
+func mockMessage(m llms.MessageContent) testapi.PromptMessage {
+	message := testapi.PromptMessage{Role: cmp.Or(roles[m.Role], string(m.Role))}
 	var texts []string
 	for _, part := range m.Parts {
 		switch part := part.(type) {
@@ -174,12 +174,12 @@ func mockMessage(m llms.MessageContent) mockapi.Message {
 	return message
 }
 
-func mockCall(c llms.ToolCall) mockapi.ToolCall {
+func mockCall(c llms.ToolCall) testapi.ToolCall {
 	function := cmp.Or(c.FunctionCall, new(llms.FunctionCall))
-	return mockapi.ToolCall{ID: c.ID, Name: function.Name, Arguments: mockapi.JSON(function.Arguments)}
+	return testapi.ToolCall{ID: c.ID, Name: function.Name, Arguments: testapi.JSON(function.Arguments)}
 }
 
-func mockJSON(value any) mockapi.JSON {
+func mockJSON(value any) testapi.JSON {
 	text, _ := json.Marshal(value) // it was read from a protobuf Struct
-	return mockapi.JSON(text)
+	return testapi.JSON(text)
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
 )
 
 // The routes of a sidecar that say what has happened, and what it has.
@@ -126,7 +124,7 @@ func (m *Mode) RecordEvent(e Event) {
 func (m *Mode) RecordCall(c Call, body []byte) {
 	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
 	var cut bool
-	c.Body, c.BodyBase64, cut = mockapi.Excerpt(body, MaxContent)
+	c.Body, c.BodyBase64, cut = Excerpt(body, MaxContent)
 	c.Truncated = c.Truncated || cut
 	m.calls.add(c, len(c.To)+len(c.ActorID)+len(c.Workflow)+len(c.Verb)+len(c.Method)+len(c.Query)+len(c.Body)+len(c.BodyBase64)+len(c.Error))
 }

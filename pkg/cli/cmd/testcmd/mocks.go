@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 func newCmdMock(f *cmdutil.Factory) *cobra.Command {
@@ -60,7 +60,7 @@ func newCmdMock(f *cmdutil.Factory) *cobra.Command {
 		}
 		for _, text := range *toolCalls {
 			name, arguments, _ := strings.Cut(text, "=")
-			a.ToolCalls = append(a.ToolCalls, mockapi.ToolCall{Name: name, Arguments: mockapi.JSON(arguments)})
+			a.ToolCalls = append(a.ToolCalls, testapi.ToolCall{Name: name, Arguments: testapi.JSON(arguments)})
 		}
 		a.Payload = payload(*body)
 		return call(cmd.Context(), f, http.MethodPost, "/mocks", a, io.Discard)

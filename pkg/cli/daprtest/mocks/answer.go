@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
@@ -38,9 +38,9 @@ type Answer struct {
 	Delay string `json:"delay,omitempty"`
 
 	// ToolCalls, FinishReason and Usage describe a model's response. Only the mock of a model may have them.
-	ToolCalls    []mockapi.ToolCall `json:"toolCalls,omitempty"`
+	ToolCalls    []testapi.ToolCall `json:"toolCalls,omitempty"`
 	FinishReason string             `json:"finishReason,omitempty"`
-	Usage        *mockapi.Usage     `json:"usage,omitempty"`
+	Usage        *testapi.Usage     `json:"usage,omitempty"`
 	// Description and InputSchema describe the tool of an MCP server.
 	Description string          `json:"description,omitempty"`
 	InputSchema json.RawMessage `json:"inputSchema,omitempty"`
@@ -50,7 +50,7 @@ type Answer struct {
 	// source is the place of the answer in a file, or is empty.
 	source string
 	// recorded is set if the answer is from a recording.
-	recorded *mockapi.Response
+	recorded *testapi.Response
 }
 
 // Payload is a body as users write it.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // maxMessage is so large that only the limit of the sidecar counts.
@@ -25,7 +25,7 @@ const maxMessage = 1 << 30
 // grpcServer returns the server of a gRPC app. It reads one message of each call, and sends one.
 func (s *Set) grpcServer(name string) *grpc.Server {
 	return grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
-		if !s.accepts(strings.Join(metadata.ValueFromIncomingContext(stream.Context(), mockapi.TokenHeader), "")) {
+		if !s.accepts(strings.Join(metadata.ValueFromIncomingContext(stream.Context(), testapi.MockTokenHeader), "")) {
 			return status.Error(codes.Unauthenticated, wrongToken)
 		}
 		out, err := s.serveRPC(name, stream)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // tool is a tool that a mocked MCP server lists.
@@ -79,7 +79,7 @@ func (s *Set) serveMCP(w http.ResponseWriter, r *http.Request, name string) {
 	case "tools/list":
 		result = s.listTools(name)
 	case "tools/call":
-		result = s.callTool(r.Context(), requestOf(name, from, mockapi.Question{Tool: in.Params.Name, Body: string(in.Params.Arguments)}))
+		result = s.callTool(r.Context(), requestOf(name, from, testapi.Question{Tool: in.Params.Name, Body: string(in.Params.Arguments)}))
 	}
 	text, isText := result.(json.RawMessage) // its spaces stay, because an app may copy them into a prompt
 	if !isText {
@@ -98,7 +98,7 @@ func (s *Set) listTools(name string) any {
 	}
 	s.mu.Unlock()
 	if tape != nil {
-		response, err := tape.Replay(name, mockapi.Question{ListTools: true})
+		response, err := tape.Replay(name, testapi.Question{ListTools: true})
 		if err == nil {
 			return json.RawMessage(response.Body)
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/recording"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testops"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
 )
 
 const (
@@ -50,7 +49,7 @@ const (
 
 // Set has the mocks of one environment. It is safe for concurrent use. Close it.
 type Set struct {
-	// Token must be in the header mockapi.TokenHeader of each request.
+	// Token must be in the header testapi.MockTokenHeader of each request.
 	Token string
 
 	now  func() time.Time
@@ -209,14 +208,14 @@ type Request struct {
 	Metadata  map[string]string `json:"metadata,omitempty"`
 	Content
 	// Prompt is the request for a model. It is empty for other mocks.
-	mockapi.Prompt
+	testapi.Prompt
 	// Unanswered says that the request has failed, because no answer matched.
 	Unanswered bool `json:"unanswered,omitempty"`
 
 	// delivery is set for an event or a job. It succeeds unless an answer names its method.
 	delivery bool
 	// question has all of the request, until that is answered.
-	question mockapi.Question
+	question testapi.Question
 }
 
 // text returns what Answer.Contains is searched in.
@@ -237,7 +236,7 @@ type Content struct {
 }
 
 func contentOf(data []byte) (c Content) {
-	c.Body, c.BodyBase64, c.Truncated = mockapi.Excerpt(data, testapi.MaxContent)
+	c.Body, c.BodyBase64, c.Truncated = testapi.Excerpt(data, testapi.MaxContent)
 	return c
 }
 
@@ -280,7 +279,7 @@ func (s *Set) Received(name string) (testapi.Record[Request], error) {
 // note adds a request to the record. The caller holds mu.
 func (s *Set) note(r *Request, answered bool) {
 	kept := *r
-	kept.Time, kept.Unanswered, kept.question = s.now(), !answered, mockapi.Question{}
+	kept.Time, kept.Unanswered, kept.question = s.now(), !answered, testapi.Question{}
 	s.record.Items = append(s.record.Items, kept)
 	for s.bytes += r.size(); len(s.record.Items) > maxRequests || s.bytes > maxRecordBytes; s.record.Dropped++ {
 		s.bytes -= s.record.Items[0].size()

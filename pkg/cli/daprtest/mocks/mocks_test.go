@@ -19,7 +19,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testops"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
 )
 
 // newSet returns a Set with the mocks web, rpc, mail, model and tools.
@@ -109,14 +108,14 @@ func TestAnswersOfAFile(t *testing.T) {
 	require.NoError(t, err)
 	s := newSet(t)
 	require.NoError(t, s.Start(answers))
-	ask := func(last string) mockapi.Choice {
-		prompt := mockapi.Prompt{Messages: []mockapi.Message{{Content: "sunny"}, {Content: last}}}
-		a, err := s.reply(t.Context(), requestOf("model", "app", mockapi.Question{Prompt: prompt}))
+	ask := func(last string) testapi.Choice {
+		prompt := testapi.Prompt{Messages: []testapi.PromptMessage{{Content: "sunny"}, {Content: last}}}
+		a, err := s.reply(t.Context(), requestOf("model", "app", testapi.Question{Prompt: prompt}))
 		require.NoError(t, err)
 		return a.completion(prompt).Choices[0]
 	}
 	for range 2 {
-		assert.Equal(t, []mockapi.ToolCall{{Name: "weather", Arguments: "{}"}}, ask("sunny").ToolCalls)
+		assert.Equal(t, []testapi.ToolCall{{Name: "weather", Arguments: "{}"}}, ask("sunny").ToolCalls)
 		assert.Equal(t, []string{"any", "short", `{"7":"<b>","day":"2026-01-02"}`}, []string{ask("rain").Content, ask("sun").Content, ask("is sunny").Content})
 		require.NoError(t, add(s, `{"mock": "model", "body": "until the reset"}`))
 		s.Reset()
@@ -165,7 +164,7 @@ func TestTools(t *testing.T) {
 		return string(text)
 	}
 	call := func() string {
-		return asJSON(s.callTool(t.Context(), requestOf("tools", "app", mockapi.Question{Tool: "a"})))
+		return asJSON(s.callTool(t.Context(), requestOf("tools", "app", testapi.Question{Tool: "a"})))
 	}
 	assert.JSONEq(t, `{"content": [{"type": "text", "text": "text"}]}`, call())
 	assert.JSONEq(t, `{"content": [{"type": "text", "text": "{\"content\":\"data\"}"}], "structuredContent": {"content": "data"}}`, call())

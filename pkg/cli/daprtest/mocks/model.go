@@ -7,22 +7,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-// serveModel answers a mockapi.Question.
+// serveModel answers a testapi.Question.
 func (s *Set) serveModel(w http.ResponseWriter, r *http.Request, name string) {
-	var q mockapi.Question
+	var q testapi.Question
 	if err := gob.NewDecoder(r.Body).Decode(&q); err != nil { // the sidecar limits its size
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 	request := requestOf(name, r.URL.Query().Get("from"), q)
 	reply, err := s.reply(r.Context(), request)
-	var response mockapi.Response
+	var response testapi.Response
 	switch {
 	case err != nil: // with a status below 500, no policy asks again
-		response = mockapi.Response{Status: http.StatusBadRequest, Error: err.Error()}
+		response = testapi.Response{Status: http.StatusBadRequest, Error: err.Error()}
 	case reply.recorded != nil:
 		response = *reply.recorded
 	default:
@@ -42,25 +42,25 @@ func (s *Set) serveModel(w http.ResponseWriter, r *http.Request, name string) {
 }
 
 // completion returns an answer as that of a model. Unless the answer has its own usage, a word counts as a token.
-func (a *Answer) completion(p mockapi.Prompt) mockapi.Response {
+func (a *Answer) completion(p testapi.Prompt) testapi.Response {
 	if a.httpStatus() >= http.StatusBadRequest {
-		return mockapi.Response{Status: a.httpStatus(), Headers: a.Headers, Error: a.failure()}
+		return testapi.Response{Status: a.httpStatus(), Headers: a.Headers, Error: a.failure()}
 	}
-	choice := mockapi.Choice{Content: string(a.data), ToolCalls: a.ToolCalls, FinishReason: a.FinishReason}
+	choice := testapi.Choice{Content: string(a.data), ToolCalls: a.ToolCalls, FinishReason: a.FinishReason}
 	if choice.FinishReason == "" {
 		choice.FinishReason = "stop" // the sidecar changes it for tool calls
 	}
 	usage := a.Usage
 	if usage == nil {
-		usage = &mockapi.Usage{CompletionTokens: words(choice.Content, choice.ToolCalls)}
+		usage = &testapi.Usage{CompletionTokens: words(choice.Content, choice.ToolCalls)}
 		for _, m := range p.Messages {
 			usage.PromptTokens += words(m.Content, m.ToolCalls)
 		}
 	}
-	return mockapi.Response{Choices: []mockapi.Choice{choice}, Usage: usage}
+	return testapi.Response{Choices: []testapi.Choice{choice}, Usage: usage}
 }
 
-func words(text string, calls []mockapi.ToolCall) uint64 {
+func words(text string, calls []testapi.ToolCall) uint64 {
 	for _, c := range calls {
 		text += " " + c.Name + " " + string(c.Arguments)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // CallerHeader names the app that calls a mock.
@@ -65,7 +65,7 @@ func (s *Set) accepts(token string) bool {
 func (s *Set) handler(name string, kind Kind) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch fromSidecar := r.Header.Get(CallerHeader) == ""; {
-		case !s.accepts(r.Header.Get(mockapi.TokenHeader)):
+		case !s.accepts(r.Header.Get(testapi.MockTokenHeader)):
 			http.Error(w, wrongToken, http.StatusUnauthorized)
 		case kind == Binding:
 			_ = json.NewEncoder(w).Encode(s.callBinding(name, r)) // the caller may have left
@@ -84,13 +84,13 @@ func (s *Set) handler(name string, kind Kind) http.HandlerFunc {
 }
 
 func (s *Set) serveCall(w http.ResponseWriter, r *http.Request, name string) {
-	data, err := io.ReadAll(io.LimitReader(r.Body, mockapi.MaxBody+1))
+	data, err := io.ReadAll(io.LimitReader(r.Body, testapi.MaxBody+1))
 	if err == nil {
 		_, err = io.Copy(io.Discard, r.Body)
 	}
 	request := newRequest(name, strings.TrimPrefix(r.URL.Path, "/"), r.Header, data)
 	request.Verb, request.Query, request.Truncated = r.Method, r.URL.RawQuery, request.Truncated || err != nil
-	request.question = mockapi.Question{Verb: r.Method, Method: request.Method, Query: request.Query, Header: r.Header, Body: string(data)}
+	request.question = testapi.Question{Verb: r.Method, Method: request.Method, Query: request.Query, Header: r.Header, Body: string(data)}
 	reply, err := s.reply(r.Context(), request)
 	if err != nil {
 		w.Header().Set("Content-Type", "application/json")
@@ -118,7 +118,7 @@ func (a *Answer) httpStatus() int {
 func newRequest(mock, method string, header map[string][]string, data []byte) *Request {
 	r := &Request{Mock: mock, Method: method, Headers: make(map[string]string), Content: contentOf(data)}
 	for name, values := range header {
-		if !strings.EqualFold(name, mockapi.TokenHeader) {
+		if !strings.EqualFold(name, testapi.MockTokenHeader) {
 			r.Headers[strings.ToLower(name)] = strings.Join(values, ", ")
 		}
 	}
@@ -127,18 +127,18 @@ func newRequest(mock, method string, header map[string][]string, data []byte) *R
 	return r
 }
 
-func (s *Set) callBinding(name string, r *http.Request) mockapi.Result {
-	var call mockapi.Call
+func (s *Set) callBinding(name string, r *http.Request) testapi.MockResult {
+	var call testapi.MockCall
 	if err := json.NewDecoder(r.Body).Decode(&call); err != nil { // the sidecar limits its size
-		return mockapi.Result{Error: err.Error()}
+		return testapi.MockResult{Error: err.Error()}
 	}
 	reply, err := s.reply(r.Context(), &Request{
 		Mock: name, From: r.URL.Query().Get("from"), Operation: call.Operation, Metadata: call.Metadata, Content: contentOf(call.Data),
 	})
 	if err != nil {
-		return mockapi.Result{Error: err.Error()}
+		return testapi.MockResult{Error: err.Error()}
 	}
-	result := mockapi.Result{Data: reply.data, Metadata: reply.Metadata}
+	result := testapi.MockResult{Data: reply.data, Metadata: reply.Metadata}
 	if contentType, ok := reply.Headers["content-type"]; ok {
 		result.ContentType = &contentType
 	}

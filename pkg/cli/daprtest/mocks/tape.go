@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/recording"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -24,7 +24,7 @@ func (s *Set) UseTape(name string, tape *recording.Session) {
 }
 
 // requestOf describes a question. It keeps all of it, for the choice of the answer.
-func requestOf(name, from string, q mockapi.Question) *Request {
+func requestOf(name, from string, q testapi.Question) *Request {
 	r := newRequest(name, q.Method+q.Tool, q.Header, []byte(q.Body))
 	r.From, r.Verb, r.Query, r.Prompt, r.question, r.delivery = from, q.Verb, q.Query, q.Prompt, q, false
 	return r
@@ -59,9 +59,9 @@ func (s *Set) reply(ctx context.Context, r *Request) (*Answer, error) {
 	return &Answer{Status: response.Status, Headers: response.Headers, data: []byte(response.Body), recorded: &response}, nil
 }
 
-// serveRecorder takes a mockapi.Exchange.
+// serveRecorder takes a testapi.Exchange.
 func (s *Set) serveRecorder(w http.ResponseWriter, r *http.Request, name string) {
-	var x mockapi.Exchange
+	var x testapi.Exchange
 	if err := gob.NewDecoder(r.Body).Decode(&x); err != nil { // the sidecar limits its size
 		s.report(fmt.Errorf("a call of %s is not recorded: %w", name, err))
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -81,7 +81,7 @@ func (s *Set) serveRecorder(w http.ResponseWriter, r *http.Request, name string)
 	if err := tape.Record(name, x); err != nil {
 		s.report(err)
 	}
-	_ = gob.NewEncoder(w).Encode(mockapi.Response{}) // the caller may have left
+	_ = gob.NewEncoder(w).Encode(testapi.Response{}) // the caller may have left
 }
 
 // OmitHeader keeps a header of a recorded HTTPEndpoint out of the received requests. Its name is in lower case.

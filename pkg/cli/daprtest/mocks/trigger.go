@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
 )
 
 // Event is an event of a mocked input binding, as users write it.
@@ -33,7 +32,7 @@ func (s *Set) Trigger(ctx context.Context, w *testapi.World, e Event) (outcomes 
 	if err := s.checkBinding(e.Binding); err != nil {
 		return nil, err
 	}
-	event := mockapi.Event{Binding: e.Binding, Metadata: e.Metadata}
+	event := testapi.MockEvent{Binding: e.Binding, Metadata: e.Metadata}
 	if event.Data, err = e.bytes(); err != nil {
 		return nil, err
 	}
@@ -47,8 +46,8 @@ func (s *Set) Trigger(ctx context.Context, w *testapi.World, e Event) (outcomes 
 	}
 	slices.SortFunc(sidecars, func(a, b testapi.Process) int { return cmp.Compare(a.AppID, b.AppID) })
 	for _, p := range sidecars {
-		var result *mockapi.Result
-		if err := w.Call(ctx, p, mockapi.TriggerPath, event, &result); err != nil {
+		var result *testapi.MockResult
+		if err := w.Call(ctx, p, testapi.TriggerPath, event, &result); err != nil {
 			return nil, fmt.Errorf("wait until the %s has taken the event and responded: %w", p, err)
 		}
 		if result != nil {

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 const (
@@ -31,7 +31,7 @@ type file struct {
 	Version int `yaml:"version"`
 	// Name identifies the model, the MCPServer or the HTTPEndpoint.
 	Name      string           `yaml:"name"`
-	Request   mockapi.Question `yaml:"request"`
+	Request   testapi.Question `yaml:"request"`
 	Responses []response       `yaml:"responses"`
 }
 
@@ -39,13 +39,13 @@ type file struct {
 type response struct {
 	// Environment is the name of the environment that has got the response, or is empty.
 	Environment      string `yaml:"environment,omitempty"`
-	mockapi.Response `yaml:",inline"`
+	testapi.Response `yaml:",inline"`
 	// JSON replaces a Body of compact JSON. It is indented, and is sent without that.
 	JSON string `yaml:"json,omitempty"`
 }
 
 // readable returns the form of r in a file.
-func readable(environment string, r mockapi.Response) response {
+func readable(environment string, r testapi.Response) response {
 	var indented bytes.Buffer
 	out := response{Environment: environment, Response: r}
 	text := strings.TrimSuffix(r.Body, "\n")
@@ -57,7 +57,7 @@ func readable(environment string, r mockapi.Response) response {
 }
 
 // sent is the reverse of readable.
-func (r response) sent() mockapi.Response {
+func (r response) sent() testapi.Response {
 	if r.JSON != "" {
 		r.Body = compact(r.JSON)
 		if strings.HasSuffix(r.JSON, "\n") {
@@ -119,7 +119,7 @@ func parse(text []byte) (f file, _ error) {
 	return f, nil
 }
 
-func (r response) check(q mockapi.Question) error {
+func (r response) check(q testapi.Question) error {
 	switch {
 	case r.JSON != "" && (r.Body != "" || !json.Valid([]byte(r.JSON))):
 		return errors.New("json must be valid JSON, and excludes body")
@@ -159,7 +159,7 @@ func (f file) encode() ([]byte, error) {
 }
 
 // pathOf returns the place of a new file in the directory. Its first part is only for people.
-func pathOf(name string, q mockapi.Question, lines []string) string {
+func pathOf(name string, q testapi.Question, lines []string) string {
 	about := q.Verb + " " + q.Method + q.Tool
 	if q.ListTools {
 		about = "list tools"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
@@ -111,7 +111,7 @@ func (f *Folder) Hide(name, value string, always bool) {
 
 // find returns the file for a request with its normal lines, or nil. A file that matches as it is written comes first: the
 // release that wrote it may have known fewer names of credentials, and so have told requests apart by their values.
-func (f *Folder) find(name string, q mockapi.Question, lines []string) *entry {
+func (f *Folder) find(name string, q testapi.Question, lines []string) *entry {
 	if e := bestMatch(f.entries[name], linesOf(canonical(q)), func(e *entry) []string { return e.literal }); e != nil {
 		return e
 	}
@@ -145,7 +145,7 @@ type Session struct {
 
 type call struct {
 	name string
-	mockapi.Exchange
+	testapi.Exchange
 }
 
 // Session returns a new session for an environment, whose name may be empty.
@@ -159,7 +159,7 @@ func (f *Folder) Session(environment string) *Session {
 
 // Record keeps an exchange with a resource for Save. The error says why it cannot. The app waits for it, so all
 // work on the texts is left to Save.
-func (s *Session) Record(name string, x mockapi.Exchange) error {
+func (s *Session) Record(name string, x testapi.Exchange) error {
 	size := len(x.Response.Body) + len(strings.Join(linesOf(x.Question), ""))
 	f := s.dir
 	f.mu.Lock()
@@ -180,11 +180,11 @@ func (s *Session) Record(name string, x mockapi.Exchange) error {
 
 // Replay returns the next response to a request. When there is none left, it repeats the last. The error for a request
 // that was not recorded shows its difference from the nearest one, in lines that are safe to print.
-func (s *Session) Replay(name string, q mockapi.Question) (mockapi.Response, error) {
+func (s *Session) Replay(name string, q testapi.Question) (testapi.Response, error) {
 	f, lines := s.dir, linesOf(normal(q))
 	e := f.find(name, q, lines)
 	if e == nil {
-		return mockapi.Response{}, f.notRecorded(name, q, lines)
+		return testapi.Response{}, f.notRecorded(name, q, lines)
 	}
 	// A test that runs alone, or under another name, gets the responses of the first environment.
 	responses := e.of(s.environment)
@@ -202,9 +202,9 @@ func (e *entry) of(environment string) []response {
 	return slices.DeleteFunc(slices.Clone(e.Responses), func(r response) bool { return r.Environment != environment })
 }
 
-func (f *Folder) notRecorded(name string, q mockapi.Question, lines []string) error {
+func (f *Folder) notRecorded(name string, q testapi.Question, lines []string) error {
 	known := make(secrets)
-	known.addExchange(mockapi.Exchange{Question: q})
+	known.addExchange(testapi.Exchange{Question: q})
 	hider := known.replacer()
 	for i, line := range lines {
 		lines[i] = hider.Replace(line)

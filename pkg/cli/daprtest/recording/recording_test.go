@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 func open(t *testing.T, path string, record bool) *Folder {
@@ -26,7 +26,7 @@ func open(t *testing.T, path string, record bool) *Folder {
 }
 
 // record makes a run with the exchanges, and returns its summary.
-func record(t *testing.T, path string, passed bool, all ...mockapi.Exchange) string {
+func record(t *testing.T, path string, passed bool, all ...testapi.Exchange) string {
 	t.Helper()
 	f := open(t, path, true)
 	s := f.Session("")
@@ -38,8 +38,8 @@ func record(t *testing.T, path string, passed bool, all ...mockapi.Exchange) str
 	return summary
 }
 
-func get(method string, status int, body string) mockapi.Exchange {
-	return mockapi.Exchange{Question: mockapi.Question{Verb: "GET", Method: method}, Response: mockapi.Response{Status: status, Body: body}}
+func get(method string, status int, body string) testapi.Exchange {
+	return testapi.Exchange{Question: testapi.Question{Verb: "GET", Method: method}, Response: testapi.Response{Status: status, Body: body}}
 }
 
 // bodies replays a GET for each method.
@@ -98,27 +98,27 @@ responses:
 
 func TestEditedFileOfVersionOne(t *testing.T) {
 	path := withFile(t, "\ufeff"+strings.ReplaceAll(versionOne, "\n", "\r\n"))
-	q := mockapi.Question{Prompt: mockapi.Prompt{
-		Messages: []mockapi.Message{
+	q := testapi.Question{Prompt: testapi.Prompt{
+		Messages: []testapi.PromptMessage{
 			{Role: "user", Content: "It is 10:30 now"},
-			{Role: "assistant", ToolCalls: []mockapi.ToolCall{{ID: "random", Name: "a", Arguments: `{"b": 1}`}}},
+			{Role: "assistant", ToolCalls: []testapi.ToolCall{{ID: "random", Name: "a", Arguments: `{"b": 1}`}}},
 			{Role: "tool", ToolCallID: "random", Name: "a", Content: "c"},
 		},
-		Tools: []mockapi.Tool{{Name: "a", Description: "d", Parameters: "{}"}}, ToolChoice: "auto", ResponseFormat: "{}", Temperature: 0.5, ReasoningEffort: "low",
+		Tools: []testapi.Tool{{Name: "a", Description: "d", Parameters: "{}"}}, ToolChoice: "auto", ResponseFormat: "{}", Temperature: 0.5, ReasoningEffort: "low",
 	}}
 	s := open(t, path, false).Session("")
-	for _, want := range []mockapi.Response{
+	for _, want := range []testapi.Response{
 		{Status: 429, Headers: map[string]string{"retry-after": "1"}, Error: "slow"},
 		{
-			Choices: []mockapi.Choice{{Content: "e", ToolCalls: []mockapi.ToolCall{{Name: "a", Arguments: "{}"}}, FinishReason: "stop"}},
-			Model:   "small", Usage: &mockapi.Usage{PromptTokens: 1, CompletionTokens: 2, CachedTokens: 3, ReasoningTokens: 4},
+			Choices: []testapi.Choice{{Content: "e", ToolCalls: []testapi.ToolCall{{Name: "a", Arguments: "{}"}}, FinishReason: "stop"}},
+			Model:   "small", Usage: &testapi.Usage{PromptTokens: 1, CompletionTokens: 2, CachedTokens: 3, ReasoningTokens: 4},
 		},
 	} {
 		got, err := s.Replay("api", q)
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
 	}
-	assert.Contains(t, record(t, path, true, mockapi.Exchange{Question: q, Response: mockapi.Response{Model: "large"}}), "0 new, 1 changed")
+	assert.Contains(t, record(t, path, true, testapi.Exchange{Question: q, Response: testapi.Response{Model: "large"}}), "0 new, 1 changed")
 	assert.Contains(t, contents(t, path), "It is {{any}} now")
 
 	q.Temperature = 1
@@ -132,13 +132,13 @@ func TestFilesWithValuesThatAreHiddenNow(t *testing.T) {
 	path := withFile(t, fmt.Sprintf(form, "first"))
 	require.NoError(t, os.WriteFile(filepath.Join(path, "api", "b.yaml"), fmt.Appendf(nil, form, "second"), 0o600))
 	s := open(t, path, false).Session("")
-	var all []mockapi.Exchange
+	var all []testapi.Exchange
 	for _, value := range []string{"second", "first"} {
-		q := mockapi.Question{Verb: "GET", Query: "signing_key=" + value + "&api_key=other"}
+		q := testapi.Question{Verb: "GET", Query: "signing_key=" + value + "&api_key=other"}
 		got, err := s.Replay("api", q)
 		require.NoError(t, err)
 		assert.Equal(t, value, got.Body)
-		all = append(all, mockapi.Exchange{Question: q, Response: got})
+		all = append(all, testapi.Exchange{Question: q, Response: got})
 	}
 	assert.Contains(t, record(t, path, true, all...), "0 new, 0 changed and 2 unchanged")
 }
@@ -180,18 +180,18 @@ func TestDamagedFiles(t *testing.T) {
 func TestSameAnswersGiveSameFiles(t *testing.T) {
 	run := func(id, query, body string, polls int) string {
 		id = strings.Repeat(id, 20)
-		x := mockapi.Exchange{
-			Question: mockapi.Question{Verb: "POST", Query: query, Body: body + `"requestId": "` + id + `"}`, Header: http.Header{"Traceparent": {id}}},
-			Response: mockapi.Response{Status: 200, Headers: map[string]string{"date": id, "x-request-id": id, "x-total": "3"}},
+		x := testapi.Exchange{
+			Question: testapi.Question{Verb: "POST", Query: query, Body: body + `"requestId": "` + id + `"}`, Header: http.Header{"Traceparent": {id}}},
+			Response: testapi.Response{Status: 200, Headers: map[string]string{"date": id, "x-request-id": id, "x-total": "3"}},
 		}
-		form := mockapi.Exchange{
-			Question: mockapi.Question{Verb: "PUT", Body: "--" + id + "\r\na", Header: http.Header{"Content-Type": {"multipart/form-data; boundary=" + id}}},
-			Response: mockapi.Response{Status: 204},
+		form := testapi.Exchange{
+			Question: testapi.Question{Verb: "PUT", Body: "--" + id + "\r\na", Header: http.Header{"Content-Type": {"multipart/form-data; boundary=" + id}}},
+			Response: testapi.Response{Status: 204},
 		}
-		calls := []mockapi.ToolCall{{ID: "call_" + id, Name: "a"}}
-		all := []mockapi.Exchange{x, form, {
-			Question: mockapi.Question{Prompt: mockapi.Prompt{Messages: []mockapi.Message{{ToolCalls: calls}, {ToolCallID: calls[0].ID, Content: calls[0].ID}}}},
-			Response: mockapi.Response{Choices: []mockapi.Choice{{ToolCalls: calls}}},
+		calls := []testapi.ToolCall{{ID: "call_" + id, Name: "a"}}
+		all := []testapi.Exchange{x, form, {
+			Question: testapi.Question{Prompt: testapi.Prompt{Messages: []testapi.PromptMessage{{ToolCalls: calls}, {ToolCallID: calls[0].ID, Content: calls[0].ID}}}},
+			Response: testapi.Response{Choices: []testapi.Choice{{ToolCalls: calls}}},
 		}}
 		for range polls {
 			all = append(all, get("status", 200, "done"))
@@ -216,13 +216,13 @@ func TestNoCredentialIsSaved(t *testing.T) {
 	f.Hide("url", "https://ann:SECRET-url@a.invalid/?key=SECRET-in-the-query", false)
 	s := f.Session("")
 	require.NoError(t, s.Record("api", get("SECRET-later", 200, "SECRET-later")))
-	x := mockapi.Exchange{
+	x := testapi.Exchange{
 		Secrets: []string{"SECRET/store+&\n"},
-		Question: mockapi.Question{
+		Question: testapi.Question{
 			Verb: "POST", Query: "access_token=SECRET-query&pageToken=visible1", Body: "user=visible2&client_secret=SECRET-form",
 			Header: http.Header{"Authorization": {"Bearer SECRET-header"}, "Cookie": {"a=1; sid=SECRET-cookie"}},
 		},
-		Response: mockapi.Response{
+		Response: testapi.Response{
 			Status: 302, Headers: map[string]string{"set-cookie": "id=SECRET-new; Path=/visible3", "location": "/visible3?sig=SECRET-of-the-link"},
 			Body: `{"echo":"SECRET-setting SECRET-variable SECRET-url SECRET-in-the-query SECRET-query SECRET-form SECRET-header SECRET-cookie SECRET-new",` +
 				`"spelt":"SECRET\/store+\u0026 SECRET%2Fstore%2B%26","refresh_token":"SECRET-later","text":"{\"password\": \"SECRET\"} none",` +
@@ -230,9 +230,9 @@ func TestNoCredentialIsSaved(t *testing.T) {
 		},
 	}
 	require.NoError(t, s.Record("api", x))
-	require.NoError(t, s.Record("api", mockapi.Exchange{
-		Question: mockapi.Question{Prompt: mockapi.Prompt{Messages: []mockapi.Message{{Content: "SECRET-setting"}}}},
-		Response: mockapi.Response{Error: "wrong key SECRET-setting"},
+	require.NoError(t, s.Record("api", testapi.Exchange{
+		Question: testapi.Question{Prompt: testapi.Prompt{Messages: []testapi.PromptMessage{{Content: "SECRET-setting"}}}},
+		Response: testapi.Response{Error: "wrong key SECRET-setting"},
 	}))
 	_, err := f.Save(true)
 	require.NoError(t, err)
@@ -262,8 +262,8 @@ func TestCredentialsInPlainText(t *testing.T) {
 	} {
 		quoted, err := json.Marshal(text)
 		require.NoError(t, err)
-		path, prompt := t.TempDir(), mockapi.Question{Prompt: mockapi.Prompt{Messages: []mockapi.Message{{Content: text}}}}
-		record(t, path, true, get("file", 200, string(quoted)), mockapi.Exchange{Question: prompt, Response: mockapi.Response{Model: "small"}})
+		path, prompt := t.TempDir(), testapi.Question{Prompt: testapi.Prompt{Messages: []testapi.PromptMessage{{Content: text}}}}
+		record(t, path, true, get("file", 200, string(quoted)), testapi.Exchange{Question: prompt, Response: testapi.Response{Model: "small"}})
 		assert.NotContains(t, strings.ToUpper(contents(t, path)), "SECRET")
 		s := open(t, path, false).Session("")
 		assert.True(t, json.Valid([]byte(bodies(t, s, "file")[0])), text)
@@ -274,15 +274,15 @@ func TestCredentialsInPlainText(t *testing.T) {
 
 func TestCredentialsOfModelsAreFoundEverywhere(t *testing.T) {
 	path := t.TempDir()
-	record(t, path, true, mockapi.Exchange{
-		Question: mockapi.Question{Prompt: mockapi.Prompt{Messages: []mockapi.Message{{Content: "Log in with SECRET-one"}, {Content: `{"apiKey": "SECRET-two"}`}}}},
-		Response: mockapi.Response{Choices: []mockapi.Choice{{Content: "It is SECRET-two", ToolCalls: []mockapi.ToolCall{{Name: "login", Arguments: `{"password": "SECRET-one"}`}}}}},
+	record(t, path, true, testapi.Exchange{
+		Question: testapi.Question{Prompt: testapi.Prompt{Messages: []testapi.PromptMessage{{Content: "Log in with SECRET-one"}, {Content: `{"apiKey": "SECRET-two"}`}}}},
+		Response: testapi.Response{Choices: []testapi.Choice{{Content: "It is SECRET-two", ToolCalls: []testapi.ToolCall{{Name: "login", Arguments: `{"password": "SECRET-one"}`}}}}},
 	})
 	assert.NotContains(t, strings.ToUpper(contents(t, path)), "SECRET")
 }
 
 func TestCompressedRequestIsNotRecorded(t *testing.T) {
-	x := mockapi.Exchange{Question: mockapi.Question{Verb: "POST", Header: http.Header{"Content-Encoding": {"gzip"}}}}
+	x := testapi.Exchange{Question: testapi.Question{Verb: "POST", Header: http.Header{"Content-Encoding": {"gzip"}}}}
 	require.ErrorContains(t, open(t, t.TempDir(), true).Session("").Record("api", x), "compressed")
 }
 
@@ -295,11 +295,11 @@ func TestDataStays(t *testing.T) {
 		"max_tokens":       {"100000", "200000"},
 		"key":              {"reports/2024/january.csv", "reports%2F2024%2Fmarch.csv"},
 	} {
-		var all []mockapi.Exchange
+		var all []testapi.Exchange
 		for _, value := range values {
-			all = append(all, mockapi.Exchange{
-				Question: mockapi.Question{Verb: "GET", Query: query + "=" + value, Header: http.Header{"Cookie": {"country=Germany"}}},
-				Response: mockapi.Response{Status: 200, Body: fmt.Sprintf(`{%q:%q,"in":"Germany"}`, query, value)},
+			all = append(all, testapi.Exchange{
+				Question: testapi.Question{Verb: "GET", Query: query + "=" + value, Header: http.Header{"Cookie": {"country=Germany"}}},
+				Response: testapi.Response{Status: 200, Body: fmt.Sprintf(`{%q:%q,"in":"Germany"}`, query, value)},
 			})
 		}
 		path := t.TempDir()
@@ -314,13 +314,13 @@ func TestDataStays(t *testing.T) {
 }
 
 func TestWildcardMatchesOneValue(t *testing.T) {
-	for _, pair := range [][2]mockapi.Question{
+	for _, pair := range [][2]testapi.Question{
 		{{Query: "api_key=a"}, {Query: "api_key=a&page=2"}},
 		{{Body: "password=a"}, {Body: "password=a&delete=true"}},
 		{{Method: "users/SECRET-id"}, {Method: "users/SECRET-id/orders"}},
 	} {
-		exchange := func(i int) mockapi.Exchange {
-			return mockapi.Exchange{Question: pair[i], Response: mockapi.Response{Body: strconv.Itoa(i)}, Secrets: []string{"SECRET-id"}}
+		exchange := func(i int) testapi.Exchange {
+			return testapi.Exchange{Question: pair[i], Response: testapi.Response{Body: strconv.Itoa(i)}, Secrets: []string{"SECRET-id"}}
 		}
 		path := t.TempDir()
 		record(t, path, true, exchange(0))
@@ -369,16 +369,16 @@ func TestFailureLosesNothing(t *testing.T) {
 }
 
 func TestLargeJSONIsNotIndented(t *testing.T) {
-	assert.Equal(t, "[\n  1\n]", readable("", mockapi.Response{Body: "[1]"}).JSON)
-	assert.Empty(t, readable("", mockapi.Response{Body: strings.Repeat("[", 1100) + strings.Repeat("]", 1100)}).JSON)
+	assert.Equal(t, "[\n  1\n]", readable("", testapi.Response{Body: "[1]"}).JSON)
+	assert.Empty(t, readable("", testapi.Response{Body: strings.Repeat("[", 1100) + strings.Repeat("]", 1100)}).JSON)
 }
 
 func TestDifferenceFromTheNearest(t *testing.T) {
-	ask := func(system, user string) mockapi.Question {
-		return mockapi.Question{Prompt: mockapi.Prompt{Messages: []mockapi.Message{{Role: "system", Content: system}, {Role: "user", Content: user}}}}
+	ask := func(system, user string) testapi.Question {
+		return testapi.Question{Prompt: testapi.Prompt{Messages: []testapi.PromptMessage{{Role: "system", Content: system}, {Role: "user", Content: user}}}}
 	}
 	long, path := strings.Repeat("word ", 1000), t.TempDir()
-	record(t, path, true, mockapi.Exchange{Question: ask("a\nb", "other")}, mockapi.Exchange{Question: ask("a\nb", long+"Rome"+long)}, mockapi.Exchange{Question: ask("c", "d")})
+	record(t, path, true, testapi.Exchange{Question: ask("a\nb", "other")}, testapi.Exchange{Question: ask("a\nb", long+"Rome"+long)}, testapi.Exchange{Question: ask("c", "d")})
 	s := open(t, path, false).Session("")
 	_, err := s.Replay("api", ask("a\nb", long+"Oslo\x1b"+long))
 	require.Error(t, err)
@@ -396,8 +396,8 @@ func FuzzBodies(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = parse([]byte(text))
-		q := mockapi.Question{Verb: "POST", Body: text, Prompt: mockapi.Prompt{Messages: []mockapi.Message{{Content: text}}}}
-		encoded, err := file{version, "api", normal(q), []response{readable("", mockapi.Response{Status: 200, Body: text})}}.encode()
+		q := testapi.Question{Verb: "POST", Body: text, Prompt: testapi.Prompt{Messages: []testapi.PromptMessage{{Content: text}}}}
+		encoded, err := file{version, "api", normal(q), []response{readable("", testapi.Response{Status: 200, Body: text})}}.encode()
 		require.NoError(t, err)
 		again, err := parse(encoded)
 		require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pmezard/go-difflib/difflib"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext/canonicaljson"
 )
@@ -22,20 +22,20 @@ const (
 )
 
 // normal is canonical without the credentials and generated ids that have a name.
-func normal(q mockapi.Question) mockapi.Question {
+func normal(q testapi.Question) testapi.Question {
 	q = canonical(q)
 	eachText(&q, func(_ string, text *string) { *text = secrettext.ReplaceFields(*text, wildcard, differsBetweenRuns) })
 	return q
 }
 
 // canonical returns a copy of a request without the headers, orders, boundaries and ids of tool calls that differ between runs.
-func canonical(q mockapi.Question) mockapi.Question {
+func canonical(q testapi.Question) testapi.Question {
 	if _, params, err := mime.ParseMediaType(q.Header.Get("Content-Type")); err == nil && params["boundary"] != "" {
 		q.Body = strings.ReplaceAll(q.Body, "--"+params["boundary"], "--boundary")
 	}
 	q.Header = nil
 	q.Body = canonicaljson.Format(q.Body, "  ")
-	q.ResponseFormat = mockapi.JSON(canonicaljson.Format(string(q.ResponseFormat), ""))
+	q.ResponseFormat = testapi.JSON(canonicaljson.Format(string(q.ResponseFormat), ""))
 	parameters := strings.Split(q.Query, "&")
 	slices.SortStableFunc(parameters, func(a, b string) int {
 		a, _, _ = strings.Cut(a, "=")
@@ -57,17 +57,17 @@ func canonical(q mockapi.Question) mockapi.Question {
 		m.ToolCalls = slices.Clone(m.ToolCalls)
 		for j := range m.ToolCalls {
 			call := &m.ToolCalls[j]
-			call.Arguments = mockapi.JSON(canonicaljson.Format(string(call.Arguments), ""))
+			call.Arguments = testapi.JSON(canonicaljson.Format(string(call.Arguments), ""))
 			renumber(&call.ID)
 		}
 		renumber(&m.ToolCallID)
 	}
-	slices.SortStableFunc(q.Tools, func(a, b mockapi.Tool) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(q.Tools, func(a, b testapi.Tool) int { return strings.Compare(a.Name, b.Name) })
 	return q
 }
 
 // eachText calls visit for each text of a request, which it may change.
-func eachText(q *mockapi.Question, visit func(label string, text *string)) {
+func eachText(q *testapi.Question, visit func(label string, text *string)) {
 	visit("verb", &q.Verb)
 	visit("method", &q.Method)
 	visit("query", &q.Query)
@@ -95,7 +95,7 @@ func eachText(q *mockapi.Question, visit func(label string, text *string)) {
 }
 
 // linesOf returns what is compared of a normal request.
-func linesOf(q mockapi.Question) (lines []string) {
+func linesOf(q testapi.Question) (lines []string) {
 	eachText(&q, func(label string, text *string) {
 		for line := range strings.Lines(*text) {
 			lines = append(lines, label+": "+strings.TrimSuffix(line, "\n"))

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
@@ -129,7 +129,7 @@ func (s secrets) addNamed(text string) {
 }
 
 // addExchange adds the credentials in an exchange.
-func (s secrets) addExchange(x mockapi.Exchange) {
+func (s secrets) addExchange(x testapi.Exchange) {
 	for _, value := range x.Secrets {
 		s.add(value)
 	}
@@ -161,7 +161,7 @@ func (s secrets) replacer() *strings.Replacer {
 }
 
 // cleanResponse returns a copy of a response without credentials, ids of tool calls and volatile headers.
-func cleanResponse(r mockapi.Response, known *strings.Replacer) mockapi.Response {
+func cleanResponse(r testapi.Response, known *strings.Replacer) testapi.Response {
 	clean := func(text string) string { return secrettext.ReplaceFields(known.Replace(text), wildcard, isCredential) }
 	headers := r.Headers
 	r.Headers = nil
@@ -184,7 +184,7 @@ func cleanResponse(r mockapi.Response, known *strings.Replacer) mockapi.Response
 		c := &r.Choices[i]
 		c.Content, c.ToolCalls = clean(c.Content), slices.Clone(c.ToolCalls)
 		for j, call := range c.ToolCalls {
-			c.ToolCalls[j] = mockapi.ToolCall{Name: call.Name, Arguments: mockapi.JSON(clean(string(call.Arguments)))}
+			c.ToolCalls[j] = testapi.ToolCall{Name: call.Name, Arguments: testapi.JSON(clean(string(call.Arguments)))}
 		}
 	}
 	return r

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
@@ -137,7 +137,7 @@ func (r *resources) serve(appID, name string, kind mocks.Kind) (string, error) {
 
 // annotate gives a resource the address of its mock or recorder.
 func (r *resources) annotate(one resource.Resource, annotation, address string) {
-	one.Head().Metadata.Annotations = map[string]string{annotation: address, mockapi.TokenAnnotation: r.mocks.Token}
+	one.Head().Metadata.Annotations = map[string]string{annotation: address, testapi.TokenAnnotation: r.mocks.Token}
 }
 
 // mock points a resource at its mock. It keeps no address and no secret.
@@ -147,13 +147,13 @@ func (r *resources) mock(appID string, one resource.Resource) error {
 	if err != nil {
 		return err
 	}
-	token := setting(mockapi.TokenHeader, r.mocks.Token)
+	token := setting(testapi.MockTokenHeader, r.mocks.Token)
 	var secretStore string
 	switch one := one.(type) {
 	case *resource.HTTPEndpoint:
 		secretStore = one.SecretStore("")
 		headers := slices.DeleteFunc(one.Spec.Headers, func(p resource.NameValuePair) bool {
-			return mayBeSecret(p) || hasName(p, mockapi.TokenHeader, mocks.CallerHeader)
+			return mayBeSecret(p) || hasName(p, testapi.MockTokenHeader, mocks.CallerHeader)
 		})
 		one.Auth = resource.Auth{}
 		one.Spec = resource.HTTPEndpointSpec{BaseURL: address, Headers: append(headers, token, setting(mocks.CallerHeader, appID))}
@@ -188,14 +188,14 @@ func mayBeSecret(p resource.NameValuePair) bool { return p.SecretKeyRef != nil |
 
 func (r *resources) mockBinding(c *resource.Component, address string) {
 	settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return !hasName(p, "direction", "route") })
-	settings = append(settings, setting(mockapi.URLSetting, address), setting(mockapi.TokenSetting, r.mocks.Token))
+	settings = append(settings, setting(testapi.MockURLSetting, address), setting(testapi.MockTokenSetting, r.mocks.Token))
 	// The sidecar never opens the driver of this type. It only checks the settings against it.
 	c.Spec = resource.ComponentSpec{Type: "bindings.http", Version: "v1", Metadata: settings}
 }
 
 // mockModel keeps the type and the model's name, which apps and spans show. A cache would hide a new answer.
 func (r *resources) mockModel(c *resource.Component, address string) {
-	r.annotate(c, mockapi.AskAnnotation, address)
+	r.annotate(c, testapi.AskAnnotation, address)
 	settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return !hasName(p, "model") || mayBeSecret(p) })
 	c.Spec = resource.ComponentSpec{Type: c.Spec.Type, Version: c.Spec.Version, Metadata: settings}
 	if known := catalog.Find(c.Spec.Type, c.Spec.Version); known == nil || known.OnlyInAll { // daprd would refuse the type

@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/recording"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/redact"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource/secretsfile"
@@ -51,7 +51,7 @@ func (r *resources) record(app *runner.RunOptions, one resource.Resource, direct
 	if err != nil {
 		return err
 	}
-	r.annotate(one, mockapi.RecordAnnotation, address)
+	r.annotate(one, testapi.RecordAnnotation, address)
 	r.hideSecretsOf(app, directory)
 
 	hide := func(pairs []resource.NameValuePair, areHeaders bool) {

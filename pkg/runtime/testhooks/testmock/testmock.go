@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -36,8 +36,8 @@ type clientKey struct{}
 // Attach returns a context with the Client of a resource, if its annotations ask for one. It then changes env, so
 // that the Client learns the secrets that a recording must not have.
 func Attach(ctx context.Context, annotations map[string]string, env *resource.Env) context.Context {
-	record := annotations[mockapi.RecordAnnotation]
-	c := &Client{url: cmp.Or(record, annotations[mockapi.AskAnnotation]), token: annotations[mockapi.TokenAnnotation], records: record != ""}
+	record := annotations[testapi.RecordAnnotation]
+	c := &Client{url: cmp.Or(record, annotations[testapi.AskAnnotation]), token: annotations[testapi.TokenAnnotation], records: record != ""}
 	if c.url == "" {
 		return ctx
 	}
@@ -70,16 +70,16 @@ func clientOf(ctx context.Context, records bool) *Client {
 }
 
 // Ask returns the answer of the mock.
-func (c *Client) Ask(ctx context.Context, q mockapi.Question) (mockapi.Response, error) {
+func (c *Client) Ask(ctx context.Context, q testapi.Question) (testapi.Response, error) {
 	var body bytes.Buffer
 	if err := gob.NewEncoder(&body).Encode(q); err != nil {
-		return mockapi.Response{}, err
+		return testapi.Response{}, err
 	}
 	return c.post(ctx, &body)
 }
 
 // Record passes an exchange to the recording. It counts as lost if ctx has ended, because the response is not the server's.
-func (c *Client) Record(ctx context.Context, x mockapi.Exchange) {
+func (c *Client) Record(ctx context.Context, x testapi.Exchange) {
 	if ctx.Err() != nil {
 		x.Lost = "its caller has stopped waiting for the response"
 	}
@@ -99,19 +99,19 @@ func (c *Client) RecordTool(ctx context.Context, tool string, arguments, result 
 	if c == nil {
 		return
 	}
-	q := mockapi.Question{ListTools: true}
+	q := testapi.Question{ListTools: true}
 	if tool != "" {
-		q = mockapi.Question{Tool: tool, Body: string(arguments)}
+		q = testapi.Question{Tool: tool, Body: string(arguments)}
 	}
-	c.Record(ctx, mockapi.Exchange{Question: q, Response: mockapi.Response{Body: string(result)}})
+	c.Record(ctx, testapi.Exchange{Question: q, Response: testapi.Response{Body: string(result)}})
 }
 
-func (c *Client) post(ctx context.Context, body *bytes.Buffer) (response mockapi.Response, _ error) {
+func (c *Client) post(ctx context.Context, body *bytes.Buffer) (response testapi.Response, _ error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, body)
 	if err != nil {
 		return response, err
 	}
-	req.Header.Set(mockapi.TokenHeader, c.token)
+	req.Header.Set(testapi.MockTokenHeader, c.token)
 	res, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return response, fmt.Errorf("call the mock: %w", err)

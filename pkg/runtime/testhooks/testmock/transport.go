@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi/mockapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // Transport returns a transport that records the calls of an HTTPEndpoint, whose base URL has basePath. It passes a
@@ -28,7 +28,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	req = req.WithContext(ctx)
 	req.Header = req.Header.Clone()
 	req.Header.Del("Accept-Encoding") // nobody could review a compressed body, or find a secret in it
-	x := mockapi.Exchange{Question: mockapi.Question{
+	x := testapi.Exchange{Question: testapi.Question{
 		Verb: req.Method, Method: strings.TrimPrefix(req.URL.Path, t.prefix), Query: req.URL.RawQuery, Header: req.Header,
 	}}
 	defer func() { t.client.Record(ctx, x) }()
@@ -38,7 +38,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		x.Lost = "the server has not responded"
 		return nil, err
 	}
-	x.Response = mockapi.Response{Status: res.StatusCode, Headers: make(map[string]string), Body: peek(&res.Body, &x.Lost)}
+	x.Response = testapi.Response{Status: res.StatusCode, Headers: make(map[string]string), Body: peek(&res.Body, &x.Lost)}
 	for name, values := range res.Header {
 		x.Response.Headers[strings.ToLower(name)] = strings.Join(values, ", ")
 	}
@@ -51,13 +51,13 @@ func peek(body *io.ReadCloser, lost *string) string {
 	if *body == nil || *body == http.NoBody {
 		return ""
 	}
-	data, err := io.ReadAll(io.LimitReader(*body, mockapi.MaxBody+1))
+	data, err := io.ReadAll(io.LimitReader(*body, testapi.MaxBody+1))
 	rest := io.Reader(*body)
 	switch {
 	case err != nil:
 		*lost, rest = "a body is incomplete", failingReader{err}
-	case len(data) > mockapi.MaxBody:
-		*lost = fmt.Sprintf("a body has more than %d MiB", mockapi.MaxBody>>20)
+	case len(data) > testapi.MaxBody:
+		*lost = fmt.Sprintf("a body has more than %d MiB", testapi.MaxBody>>20)
 	}
 	*body = struct {
 		io.Reader

@@ -1,4 +1,4 @@
-package mockapi
+package testapi
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 
 // The annotations with which "dapr test" marks its copy of a model, an MCPServer or an HTTPEndpoint. The sidecar posts a
 // Question to the URL in AskAnnotation and gets a Response, or it posts each real Exchange to the URL in
-// RecordAnnotation. Both need the token in TokenHeader. The bodies are gobs, because JSON would change bytes of texts.
+// RecordAnnotation. Both need the token in MockTokenHeader. The bodies are gobs, because JSON would change bytes of texts.
 const (
 	AskAnnotation    = "dapr.io/test-ask"
 	RecordAnnotation = "dapr.io/test-record"
@@ -45,16 +45,16 @@ type Question struct {
 
 // Prompt is a request for a model. Its JSON is part of the test API.
 type Prompt struct {
-	Messages        []Message `json:"messages,omitempty"        yaml:"messages,omitempty"`
-	Tools           []Tool    `json:"tools,omitempty"           yaml:"tools,omitempty"`
-	ToolChoice      string    `json:"toolChoice,omitempty"      yaml:"toolChoice,omitempty"`
-	ResponseFormat  JSON      `json:"responseFormat,omitempty"  yaml:"responseFormat,omitempty"`
-	Temperature     float64   `json:"temperature,omitempty"     yaml:"temperature,omitempty"`
-	ReasoningEffort string    `json:"reasoningEffort,omitempty" yaml:"reasoningEffort,omitempty"`
+	Messages        []PromptMessage `json:"messages,omitempty"        yaml:"messages,omitempty"`
+	Tools           []Tool          `json:"tools,omitempty"           yaml:"tools,omitempty"`
+	ToolChoice      string          `json:"toolChoice,omitempty"      yaml:"toolChoice,omitempty"`
+	ResponseFormat  JSON            `json:"responseFormat,omitempty"  yaml:"responseFormat,omitempty"`
+	Temperature     float64         `json:"temperature,omitempty"     yaml:"temperature,omitempty"`
+	ReasoningEffort string          `json:"reasoningEffort,omitempty" yaml:"reasoningEffort,omitempty"`
 }
 
-// Message is a message of a Prompt.
-type Message struct {
+// PromptMessage is a message of a Prompt.
+type PromptMessage struct {
 	// Role is system, user, assistant or tool.
 	Role      string     `json:"role"                yaml:"role"`
 	Content   string     `json:"content"             yaml:"content,omitempty"`
