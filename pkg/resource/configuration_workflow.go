@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // validateWorkflow reports mistakes in the values for workflows, and removes those that have no effect.
@@ -127,7 +127,7 @@ func (e *LifecycleEvents) validate(d *decoder) {
 	for i, name := range e.Types {
 		item := fmt.Sprintf("%s.types[%d]", section, i)
 		d.require(item, name != "")
-		d.oneOf(item, name, lifecycletype.All()...)
+		d.oneOf(item, name, workflowapi.LifecycleTypes()...)
 	}
 	requireEach(d, section+".workflows", e.Workflows)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 )
@@ -83,11 +83,11 @@ func startedBy(s *resource.Subscription, from flow) (known []string) {
 	}
 	types := events.Types
 	if len(types) == 0 {
-		types = lifecycletype.All()
+		types = workflowapi.LifecycleTypes()
 	}
 	for _, eventType := range types {
 		data := map[string]any{"workflowName": workflow}
-		sample := map[string]any{"type": lifecycletype.Prefix + strings.ToLower(eventType), "data": data}
+		sample := map[string]any{"type": workflowapi.LifecyclePrefix + strings.ToLower(eventType), "data": data}
 		if appID != "" {
 			sample["source"] = appID
 			data["appId"] = appID

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/resource/workflowkey"
 )
 
@@ -32,15 +32,15 @@ func lifecycleTypeOf(e *event) string {
 	end := e.GetExecutionCompleted()
 	switch {
 	case e.GetExecutionStalled() != nil:
-		return lifecycletype.Stalled
+		return workflowapi.LifecycleStalled
 	case end == nil:
 		return ""
 	case end.GetWorkflowStatus() == failed:
-		return lifecycletype.Failed
+		return workflowapi.LifecycleFailed
 	case end.GetWorkflowStatus() == terminated:
-		return lifecycletype.Terminated
+		return workflowapi.LifecycleTerminated
 	}
-	return lifecycletype.Completed
+	return workflowapi.LifecycleCompleted
 }
 
 // hasBegun reports whether an instance counts as started. One with a start time or a queue does not before its first turn.
@@ -69,7 +69,7 @@ func (c *committer) unpublishedAfter(tx *transaction) (u record.Unpublished) {
 	hasTurn := length > 0 || tx.Reset && !creates
 	hadBegun := !creates && (d.index.retries > 0 || hasBegun(d.start, d.ticket(), hadTurn))
 	endsInQueue := d.ticket().Queued() && tx.ended
-	if !hadBegun && !endsInQueue && hasBegun(tx.started, tx.Ticket, hasTurn) && publisher.Wants(lifecycletype.Started, name) {
+	if !hadBegun && !endsInQueue && hasBegun(tx.started, tx.Ticket, hasTurn) && publisher.Wants(workflowapi.LifecycleStarted, name) {
 		u.Start = true
 	}
 	// A commit adds at most one stall or end, apart from the earlier stalls that a rerun copies.
@@ -98,7 +98,7 @@ func (e *Engine) unpublishedOf(rec *record.Instance) (events []lifecycle.Event) 
 		}
 	}
 	if u.Start {
-		events = append(events, e.lifecycleEvent(rec, lifecycletype.Started, start, start, -1))
+		events = append(events, e.lifecycleEvent(rec, workflowapi.LifecycleStarted, start, start, -1))
 	}
 	slices.Reverse(events)
 	return events

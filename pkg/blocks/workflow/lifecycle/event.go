@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
 // maxSize is the limit in bytes for a CloudEvent with payloads. The strictest brokers take 256 KiB with headers, and
@@ -17,7 +17,7 @@ const maxSize = 240 << 10
 type Event struct {
 	// ID is the same for each repetition of the event.
 	ID string
-	// Type is one of lifecycletype.All.
+	// Type is one of workflowapi.LifecycleTypes.
 	Type                    string
 	Time                    time.Time
 	TraceParent, TraceState string
@@ -71,7 +71,7 @@ func (e Event) cloudEvent(withPayloads bool) ([]byte, error) {
 		PayloadsOmitted bool `json:"payloadsOmitted,omitempty"`
 	}{Status: e.Type, Data: e.Data}
 	fields := map[string]any{
-		"specversion": "1.0", "id": e.ID, "source": e.Data.AppID, "type": lifecycletype.Prefix + e.Type, "subject": e.Data.InstanceID,
+		"specversion": "1.0", "id": e.ID, "source": e.Data.AppID, "type": workflowapi.LifecyclePrefix + e.Type, "subject": e.Data.InstanceID,
 		"time": e.Time.UTC().Format(time.RFC3339Nano), "datacontenttype": "application/json", "data": &data,
 	}
 	if e.TraceParent != "" {
