@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/accessrules"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -73,8 +72,8 @@ func (b *Block) applyMiddleware(c *resource.Configuration) {
 
 // accessPolicy returns the access rules of the Configuration.
 func (b *Block) accessPolicy(c *resource.Configuration) (*security.Policy, error) {
-	own := accessrules.App{HTTP: b.hasHTTPApp(), Namespace: b.o.Namespace, InProject: b.o.InProject, OwnCallersOnly: b.o.OwnCallersOnly}
-	policy, err := accessrules.Policy(c.Spec.AccessControl, own)
+	own := resource.AppAccessRules{HTTP: b.hasHTTPApp(), Namespace: b.o.Namespace, InProject: b.o.InProject, OwnCallersOnly: b.o.OwnCallersOnly}
+	policy, err := resource.AccessPolicyOf(c.Spec.AccessControl, own)
 	if err != nil {
 		return nil, fmt.Errorf("Configuration %s: %w", c.Name(), err)
 	}

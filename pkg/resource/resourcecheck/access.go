@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/accessrules"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
 
@@ -53,7 +52,7 @@ func (c *checker) checkOperations(config *resource.Configuration) {
 		if app.Protocol == "" {
 			isHTTP = hasVerbs
 		}
-		policy, err := accessrules.Policy(control, accessrules.App{HTTP: isHTTP})
+		policy, err := resource.AccessPolicyOf(control, resource.AppAccessRules{HTTP: isHTTP})
 		if err != nil {
 			c.problem(config.Head(), "spec.accessControl", "%v", err)
 			continue

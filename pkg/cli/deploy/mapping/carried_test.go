@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/accessrules"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -176,7 +175,7 @@ func TestOnlyTheProjectMayInvokeItsApps(t *testing.T) {
 	dir := writeShop(t, plus(given, "web.yaml", document("Configuration", "{name: c}", "{accessControl: {trustDomain: front}}")))
 	p, err := read(t, dir, mapping.Options{})
 	require.NoError(t, err)
-	policy, err := accessrules.Policy(configurationOf(t, p, "orders").AccessControl, accessrules.App{HTTP: true, Namespace: "staging"})
+	policy, err := resource.AccessPolicyOf(configurationOf(t, p, "orders").AccessControl, resource.AppAccessRules{HTTP: true, Namespace: "staging"})
 	require.NoError(t, err)
 	require.Empty(t, policy.Warnings())
 	for caller, allowed := range map[security.ID]bool{

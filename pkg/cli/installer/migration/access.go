@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/accessrules"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -62,7 +61,7 @@ func (a App) accessControl(resources []resource.Resource) (rules resource.Access
 // checkCallers asks the policy that the host's sidecar would have. Any app of its namespace may be calling its actors.
 func checkCallers(host App, apps []App, resources []resource.Resource, mtls bool, f *Findings) {
 	rules, configuration := host.accessControl(resources)
-	policy, err := accessrules.Policy(rules, accessrules.App{HTTP: host.speaksHTTP(), Namespace: host.Namespace})
+	policy, err := resource.AccessPolicyOf(rules, resource.AppAccessRules{HTTP: host.speaksHTTP(), Namespace: host.Namespace})
 	if err != nil {
 		f.problem("app %s: Configuration %s: %v", host, configuration, err)
 		return

@@ -1,14 +1,14 @@
-// Package accessrules turns the access control of a Configuration into the policy that a sidecar applies, and that the
-// CLI predicts.
-package accessrules
+package resource
 
 import (
-	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// App describes the app that the rules protect.
-type App struct {
+// This file turns the access control of a Configuration into the policy that a sidecar applies, and that the
+// CLI predicts.
+
+// AppAccessRules describes the app that the rules protect.
+type AppAccessRules struct {
 	// HTTP says that the app speaks HTTP, and not gRPC.
 	HTTP bool
 	// Namespace is empty for "default".
@@ -20,8 +20,8 @@ type App struct {
 	OwnCallersOnly bool
 }
 
-// Policy returns the policy for an app. An error names the invalid field.
-func Policy(control resource.AccessControl, to App) (*security.Policy, error) {
+// AccessPolicyOf returns the policy for an app. An error names the invalid field.
+func AccessPolicyOf(control AccessControl, to AppAccessRules) (*security.Policy, error) {
 	rules := security.AccessRules{
 		DefaultAction: control.DefaultAction, HTTP: to.HTTP, Namespace: to.Namespace, TrustDomain: control.TrustDomain,
 		InProject: to.InProject, IgnoreTrustDomains: to.OwnCallersOnly,
