@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -39,7 +38,7 @@ func LoadConfigurationWith(lookupEnv func(string) (string, bool), files ...strin
 			continue
 		}
 		if lookupEnv != nil {
-			data = envsubst.Insert(data, lookupEnv)
+			data = InsertEnv(data, lookupEnv)
 		}
 		errs = append(errs, merged.merge(file, data))
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -191,7 +190,7 @@ func (c *checker) readConfiguration(f *file, env []string) {
 	}
 	f.done = true
 	c.result.Files++
-	config, err := resource.LoadConfigurationWith(envsubst.In(c.env, f.env), f.path)
+	config, err := resource.LoadConfigurationWith(resource.EnvIn(c.env, f.env), f.path)
 	if c.add(f.path, err); config != nil {
 		c.resources = append(c.resources, config)
 	}
@@ -201,7 +200,7 @@ func (c *checker) readConfiguration(f *file, env []string) {
 func (c *checker) text(f *file) ([]byte, error) {
 	text, err := textfile.Read(f.path)
 	if hasConfiguration.Match(text) {
-		text = envsubst.Insert(text, envsubst.In(c.env, f.env))
+		text = resource.InsertEnv(text, resource.EnvIn(c.env, f.env))
 	}
 	return text, err
 }

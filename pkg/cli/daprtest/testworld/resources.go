@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -134,7 +133,7 @@ func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Re
 	config := resource.NewConfiguration()
 	if app.Config != "" {
 		var err error
-		config, err = resource.LoadConfigurationWith(envsubst.In(app.Env, app.Isolation.Env), app.Config)
+		config, err = resource.LoadConfigurationWith(resource.EnvIn(app.Env, app.Isolation.Env), app.Config)
 		if err != nil {
 			return nil, err
 		}

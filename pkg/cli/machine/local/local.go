@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
 )
@@ -202,7 +201,7 @@ func (u *Use) Start(running context.Context) error {
 // configuration reads the app's Configuration.
 func (u *Use) configuration() *resource.Configuration {
 	if u.Config != "" {
-		if c, err := resource.LoadConfigurationWith(envsubst.In(u.Env), u.Config); err == nil { // the sidecar reports the error
+		if c, err := resource.LoadConfigurationWith(resource.EnvIn(u.Env), u.Config); err == nil { // the sidecar reports the error
 			return c
 		}
 	}

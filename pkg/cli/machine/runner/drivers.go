@@ -8,7 +8,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
-	"github.com/hyperdapr/dapr/pkg/resource/envsubst"
 	"github.com/hyperdapr/dapr/pkg/resource/valuecheck"
 )
 
@@ -29,6 +28,6 @@ func (o *RunOptions) resolverNeedsAll() bool {
 	if o.Config == "" {
 		return false
 	}
-	config, err := resource.LoadConfigurationWith(envsubst.In(o.Env), o.Config) // the sidecar reports the error
+	config, err := resource.LoadConfigurationWith(resource.EnvIn(o.Env), o.Config) // the sidecar reports the error
 	return err == nil && valuecheck.ResolverOnlyInAll(config.Spec.NameResolution.Component)
 }
