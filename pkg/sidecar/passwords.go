@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/catalog/clientpassword"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
 
@@ -28,7 +28,7 @@ func (m *missingPasswords) begin(env *resource.Env) {
 
 func (m *missingPasswords) omit(setting string, err *resource.SecretError) bool {
 	notFound := errors.Is(err, errclass.Missing) && !errors.Is(err, resource.ErrNoSecretStore)
-	if !notFound || !clientpassword.Is(m.component, setting) {
+	if !notFound || !catalog.IsClientPassword(m.component, setting) {
 		return false
 	}
 	text := fmt.Sprintf("connects without %s, because the store %q has no secret %q", setting, err.Store, err.Secret)

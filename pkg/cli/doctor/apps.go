@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/catalog/clientpassword"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -279,7 +279,7 @@ func (s *snapshot) references(ctx context.Context, c *resource.Component, all []
 		switch there := known[key]; {
 		case there.missing:
 			effect := "the component cannot be opened"
-			if clientpassword.Is(c, p.Name) {
+			if catalog.IsClientPassword(c, p.Name) {
 				effect = "the component connects without a password"
 			}
 			found = append(found, problem("the Component %s/%s reads %s from the Secret %q, which does not exist", c.Namespace(), c.Name(), p.Name, ref.Name).

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/catalog/clientpassword"
+	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
 
 // builtinSecretStore is the store of the components that name none.
@@ -44,7 +44,7 @@ func (f *Findings) reference(c *resource.Component, item resource.NameValuePair,
 		closed = f.warn
 	}
 	switch {
-	case apierrors.IsNotFound(err) && clientpassword.Is(c, item.Name):
+	case apierrors.IsNotFound(err) && catalog.IsClientPassword(c, item.Name):
 		f.warn("%s, which does not exist, so the component connects without a password; create the Secret, or remove the setting", subject)
 	case apierrors.IsNotFound(err):
 		closed("%s, which does not exist, so the component would stay closed; create the Secret, or remove the setting", subject)
