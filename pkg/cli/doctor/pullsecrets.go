@@ -17,7 +17,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
-	"github.com/hyperdapr/dapr/pkg/resource/inject/injectorenv"
 	"github.com/hyperdapr/dapr/pkg/system/panics"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -139,7 +138,7 @@ func (s *snapshot) sidecarPullSecrets() (secrets []corev1.LocalObjectReference) 
 				env[v.Name] = v.Value
 			}
 		}
-		settings, _ := injectorenv.Settings(func(name string) string { return env[name] }) // with an error, the injector does not run
+		settings, _ := inject.SettingsFromEnv(func(name string) string { return env[name] }) // with an error, the injector does not run
 		for _, name := range settings.ImagePullSecrets {
 			secrets = append(secrets, corev1.LocalObjectReference{Name: name})
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
-	"github.com/hyperdapr/dapr/pkg/resource/inject/injectorenv"
 )
 
 // options are the settings from the environment variables.
@@ -30,7 +29,7 @@ func optionsFrom(env service.LookupEnv) (*options, error) {
 			return nil, service.Usagef("environment variable %s is missing: the chart sets it", name)
 		}
 	}
-	s, err := injectorenv.Settings(env.Get)
+	s, err := inject.SettingsFromEnv(env.Get)
 	if err != nil {
 		return nil, service.Usagef("%v", err)
 	}

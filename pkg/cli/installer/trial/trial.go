@@ -24,7 +24,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
-	"github.com/hyperdapr/dapr/pkg/resource/inject/injectorenv"
 	"github.com/hyperdapr/dapr/pkg/system/panics"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -127,7 +126,7 @@ func (t *trial) readSettings(injector *corev1.Pod) (err error) {
 			env[v.Name] = v.Value
 		}
 	}
-	if t.settings, err = injectorenv.Settings(func(name string) string { return env[name] }); err != nil {
+	if t.settings, err = inject.SettingsFromEnv(func(name string) string { return env[name] }); err != nil {
 		return fmt.Errorf("the new injector would not start: %w", err)
 	}
 	if server, err := version.ParseGeneric(t.Kubernetes); err == nil {

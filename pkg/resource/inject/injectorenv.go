@@ -1,6 +1,4 @@
-// Package injectorenv reads the environment variables by which the chart tells the injector what a sidecar looks like.
-// The CLI reads them from a rendered chart, to try the sidecar before that injector runs.
-package injectorenv
+package inject
 
 import (
 	"cmp"
@@ -12,13 +10,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-
-	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
-// Settings returns the settings for all pods. get returns "" for a variable that is not set. An error names the variable.
-func Settings(get func(name string) string) (inject.Settings, error) {
-	s := inject.Defaults(get("SIDECAR_IMAGE"), get("NAMESPACE"))
+// This file reads the environment variables by which the chart tells the injector what a sidecar looks like.
+// The CLI reads them from a rendered chart, to try the sidecar before that injector runs.
+
+// SettingsFromEnv returns the settings for all pods. get returns "" for a variable that is not set. An error names the variable.
+func SettingsFromEnv(get func(name string) string) (Settings, error) {
+	s := Defaults(get("SIDECAR_IMAGE"), get("NAMESPACE"))
 	s.ImagePullPolicy = corev1.PullPolicy(cmp.Or(get("SIDECAR_IMAGE_PULL_POLICY"), string(corev1.PullAlways)))
 	switch s.ImagePullPolicy {
 	case corev1.PullAlways, corev1.PullIfNotPresent, corev1.PullNever:
@@ -84,7 +83,7 @@ func Settings(get func(name string) string) (inject.Settings, error) {
 }
 
 // readRequests reads the default requests of a sidecar.
-func readRequests(get func(string) string, s *inject.Settings) error {
+func readRequests(get func(string) string, s *Settings) error {
 	for name, to := range map[string]*resource.Quantity{"SIDECAR_CPU_REQUEST": &s.CPURequest, "SIDECAR_MEMORY_REQUEST": &s.MemoryRequest} {
 		text := get(name)
 		if text == "" {
