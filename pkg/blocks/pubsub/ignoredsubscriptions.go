@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/broadcast"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 )
 
@@ -72,8 +72,8 @@ func (b *Block) warnIgnored() {
 			problem = "has no scopes, so each app that loads it delivers every event to the target: add scopes with the one app that should"
 		case s.Broadcast && !used[s.TopicName()].Broadcast:
 			problem = fmt.Sprintf("does not reach every replica, because another one counts (%s): add broadcast to that one", used[s.TopicName()].Label())
-		case broadcast.HasConsumerID(s.Metadata):
-			problem = broadcast.IgnoredConsumerID
+		case pubsubrule.HasConsumerID(s.Metadata):
+			problem = pubsubrule.IgnoredConsumerID
 		default:
 			continue
 		}
@@ -88,9 +88,9 @@ func (b *Block) warnIgnored() {
 
 // warnOfStream logs the first streaming subscription whose metadata has a consumerID.
 func (b *Block) warnOfStream(s *subscription.Subscription) {
-	if broadcast.HasConsumerID(s.Metadata) {
+	if pubsubrule.HasConsumerID(s.Metadata) {
 		b.ignored.ofStreams.Do(func() {
-			b.log.Warn("a streaming subscription "+broadcast.IgnoredConsumerID, "component", s.PubsubName, "topic", s.Topic)
+			b.log.Warn("a streaming subscription "+pubsubrule.IgnoredConsumerID, "component", s.PubsubName, "topic", s.Topic)
 		})
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/broadcast"
 )
 
 // checkSubscription checks the rules and the metadata as a sidecar does.
@@ -24,8 +23,8 @@ func (c *checker) checkSubscription(s *resource.Subscription) {
 	if err := c.broadcastError(s); err != nil {
 		c.problem(h, "spec.metadata", "%v", err)
 	}
-	if broadcast.HasConsumerID(s.Spec.Metadata) {
-		c.warning(h, "spec.metadata", "the subscription %s", broadcast.IgnoredConsumerID)
+	if pubsubrule.HasConsumerID(s.Spec.Metadata) {
+		c.warning(h, "spec.metadata", "the subscription %s", pubsubrule.IgnoredConsumerID)
 	}
 	if _, err := pubsubrule.ParseLimits(s.Spec.Metadata); err != nil {
 		c.problem(h, "spec.metadata", "%v", err)
@@ -84,7 +83,7 @@ func (c *checker) checkTargetScopes(s *resource.Subscription) {
 // SubscriptionKeys are the keys that the sidecar itself reads in a subscription's metadata.
 var SubscriptionKeys = nearmiss.Names{
 	Of:    "the metadata of a subscription",
-	Exact: []string{"rawPayload", "isRawPayload", "orderedBy", broadcast.Key, pubsubrule.MaxConcurrentKey, pubsubrule.RateKey},
+	Exact: []string{"rawPayload", "isRawPayload", "orderedBy", pubsubrule.BroadcastKey, pubsubrule.MaxConcurrentKey, pubsubrule.RateKey},
 }
 
 // checkMetadataNames warns only of near misses, because drivers read keys of their own.
@@ -138,7 +137,7 @@ func (c *checker) checkProtections(s *resource.Subscription) {
 
 // broadcastError returns why a sidecar would refuse the broadcast that the subscription asks for, or nil.
 func (c *checker) broadcastError(s *resource.Subscription) error {
-	if wanted, err := broadcast.Wanted(s.Spec.Metadata); !wanted {
+	if wanted, err := pubsubrule.WantsBroadcast(s.Spec.Metadata); !wanted {
 		return err
 	}
 	for _, app := range c.readersOf(s.Head()) {
@@ -146,8 +145,8 @@ func (c *checker) broadcastError(s *resource.Subscription) error {
 		if broker == nil {
 			continue
 		}
-		if !broadcast.Supports(broker.Spec.Type) {
-			return fmt.Errorf("%s is of the type %s, and %w", broker.Name(), broker.Spec.Type, broadcast.ErrUnsupported)
+		if !pubsubrule.SupportsBroadcast(broker.Spec.Type) {
+			return fmt.Errorf("%s is of the type %s, and %w", broker.Name(), broker.Spec.Type, pubsubrule.ErrNoBroadcast)
 		}
 		settings := make(map[string]string)
 		for _, item := range broker.Spec.Metadata {
@@ -155,11 +154,11 @@ func (c *checker) broadcastError(s *resource.Subscription) error {
 				settings[item.Name] = string(*item.Value)
 			}
 		}
-		if err := broadcast.CheckComponent(broker.Spec.Type, settings); err != nil {
+		if err := pubsubrule.CheckBroadcastComponent(broker.Spec.Type, settings); err != nil {
 			return err
 		}
 	}
-	return broadcast.CheckSubscription(&s.Spec)
+	return pubsubrule.CheckBroadcast(&s.Spec)
 }
 
 // appsOf returns the apps of the run files that load the resource.

@@ -16,7 +16,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/broadcast"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -94,7 +94,7 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 		AppTarget: outbound.FromComponent(o.Rules, spec, nil), Secrets: spec.Hider(),
 		features: driver.Features(), Scopes: newScopes(spec, o.AppID), ConsumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		AppID: o.AppID, Hooks: o.Hooks, observe: o.Observe, NATSURL: Setting(properties, "natsURL"),
-		broadcastConflict: broadcast.CheckComponent(spec.Type, properties),
+		broadcastConflict: pubsubrule.CheckBroadcastComponent(spec.Type, properties),
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()
@@ -140,7 +140,7 @@ func (br *Broker) ValidateTopic(topic string, subscribe bool) error {
 // CheckBroadcast returns why the component cannot serve a subscription that reaches every replica, or nil.
 func (br *Broker) CheckBroadcast() error {
 	if br.Broadcast == nil {
-		return broadcast.ErrUnsupported
+		return pubsubrule.ErrNoBroadcast
 	}
 	return br.broadcastConflict
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/broadcast"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 )
 
 // Refusal returns why the sidecar refuses to start the subscription, such as a topic that the component's scopes
@@ -33,7 +33,7 @@ func CheckBroadcast(br *broker.Broker, s *Subscription) error {
 	if !s.Broadcast {
 		return nil
 	}
-	return cmp.Or(br.CheckBroadcast(), broadcast.CheckSubscription(&s.SubscriptionSpec))
+	return cmp.Or(br.CheckBroadcast(), pubsubrule.CheckBroadcast(&s.SubscriptionSpec))
 }
 
 // CheckNames returns an error if the subscription's topic or dead-letter topic is not a valid name for the broker. It

@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/broadcast"
 )
 
 // An app subscribes with a Subscription resource, in its response to the sidecar's query, or by opening a gRPC stream.
@@ -91,7 +90,7 @@ func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (
 		}
 	}
 	var err error
-	if s.Broadcast, err = broadcast.Wanted(spec.Metadata); err != nil {
+	if s.Broadcast, err = pubsubrule.WantsBroadcast(spec.Metadata); err != nil {
 		return nil, &FieldError{"spec.metadata", err.Error()}
 	}
 	if s.Limits, err = pubsubrule.ParseLimits(spec.Metadata); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/broadcast"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 )
 
 const missedEvents = "this replica may have missed events"
@@ -18,13 +18,13 @@ const missedEvents = "this replica may have missed events"
 // toAll returns a broadcast subscription whose path is its topic.
 func toAll(topic string) resource.SubscriptionSpec {
 	s := to(topic)
-	s.Metadata = map[string]string{broadcast.Key: "true"}
+	s.Metadata = map[string]string{pubsubrule.BroadcastKey: "true"}
 	return s
 }
 
 // broadcast tests that the driver broadcasts if "dapr lint" says so, and that the sidecar refuses otherwise.
 func (b *Broker) broadcast(t *testing.T) {
-	if !broadcast.Supports(b.Component.Type) {
+	if !pubsubrule.SupportsBroadcast(b.Component.Type) {
 		f := startWith(t, "broadcast", b.Component, "", toAll("broadcast"))
 		f.receive(t)
 		require.Contains(t, f.log.String(), "this broker does not support broadcast")

@@ -1,6 +1,4 @@
-// Package broadcast has the rules for a subscription that reaches every replica of an app. The sidecar and "dapr lint"
-// share them.
-package broadcast
+package pubsubrule
 
 import (
 	"errors"
@@ -13,38 +11,42 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 )
 
-// Key is the entry of a subscription's metadata that asks for a broadcast.
-const Key = "broadcast"
+// This file has the rules for a subscription that reaches every replica of an app. The sidecar and "dapr lint"
+// share them.
+
+// BroadcastKey is the entry of a subscription's metadata that asks for a broadcast.
+const BroadcastKey = "broadcast"
 
 const rabbitMQ = "pubsub.rabbitmq"
 
-// types are the brokers that can broadcast. The drivers' shared suite checks that each driver agrees.
-var types = []string{"pubsub.in-memory", "pubsub.jetstream", "pubsub.kafka", rabbitMQ, "pubsub.redis"}
+// broadcastTypes are the brokers that can broadcast. The drivers' shared suite checks that each driver agrees.
+var broadcastTypes = []string{"pubsub.in-memory", "pubsub.jetstream", "pubsub.kafka", rabbitMQ, "pubsub.redis"}
 
-// ErrUnsupported says that a broker cannot broadcast.
-var ErrUnsupported = errors.New("this broker does not support broadcast: use NATS JetStream, Redis, Kafka or RabbitMQ, " +
+// ErrNoBroadcast says that a broker cannot broadcast.
+var ErrNoBroadcast = errors.New("this broker does not support broadcast: use NATS JetStream, Redis, Kafka or RabbitMQ, " +
 	"or remove broadcast and give the component a consumerID for each replica, such as {podName}")
 
-// Supports reports whether the built-in driver of a component type can broadcast.
-func Supports(typ string) bool { return slices.Contains(types, catalog.Canonical(typ)) }
+// SupportsBroadcast reports whether the built-in driver of a component type can broadcast.
+func SupportsBroadcast(typ string) bool {
+	return slices.Contains(broadcastTypes, catalog.Canonical(typ))
+}
 
-// Wanted reports whether a subscription's metadata asks for a broadcast. It fails for a value that is not a boolean.
-func Wanted(metadata map[string]string) (bool, error) {
-	text := metadata[Key]
+// WantsBroadcast reports whether a subscription's metadata asks for a broadcast. It fails for a value that is not a boolean.
+func WantsBroadcast(metadata map[string]string) (bool, error) {
+	text := metadata[BroadcastKey]
 	wanted, err := strconv.ParseBool(text)
 	if err != nil && text != "" {
-		return false, fmt.Errorf("%s is %.100q; write true or false", Key, text)
+		return false, fmt.Errorf("%s is %.100q; write true or false", BroadcastKey, text)
 	}
 	return wanted, nil
 }
 
-// CheckSubscription returns an error that names the first setting of a subscription that contradicts a broadcast.
-func CheckSubscription(spec *resource.SubscriptionSpec) error {
+// CheckBroadcast returns an error that names the first setting of a subscription that contradicts a broadcast.
+func CheckBroadcast(spec *resource.SubscriptionSpec) error {
 	const ownQueue = "each replica has a temporary queue of its own"
-	hasTarget := func(r resource.Rule) bool { return len(pubsubrule.TargetOf(r)) > 0 }
+	hasTarget := func(r resource.Rule) bool { return len(TargetOf(r)) > 0 }
 	switch {
 	case spec.DeadLetterTopic != "":
 		return contradiction("deadLetterTopic", "a replay could not reach the replica that has failed")
@@ -60,8 +62,8 @@ func CheckSubscription(spec *resource.SubscriptionSpec) error {
 	return nil
 }
 
-// CheckComponent returns an error that names the first setting of a component that contradicts a broadcast.
-func CheckComponent(typ string, settings map[string]string) error {
+// CheckBroadcastComponent returns an error that names the first setting of a component that contradicts a broadcast.
+func CheckBroadcastComponent(typ string, settings map[string]string) error {
 	switch {
 	case catalog.Canonical(typ) != rabbitMQ:
 	case strings.EqualFold(valueOf(settings, "queueDeclareMode"), "passive"):
@@ -73,7 +75,7 @@ func CheckComponent(typ string, settings map[string]string) error {
 }
 
 func contradiction(setting, reason string) error {
-	return fmt.Errorf("%s cannot be combined with %s, because %s: remove one of them", Key, setting, reason)
+	return fmt.Errorf("%s cannot be combined with %s, because %s: remove one of them", BroadcastKey, setting, reason)
 }
 
 // IgnoredConsumerID is the warning for a subscription with a consumerID. It is a sentence without its subject.
