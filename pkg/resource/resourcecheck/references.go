@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/topicscope"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -132,7 +132,7 @@ func (c *checker) checkTopic(h *resource.Header, field string, app *App, pubsub,
 func forbids(broker *resource.Component, appID, topic string, use topicUse) bool {
 	// The scopes decide about a protected topic, but they are unknown if they come from a secret, or if the app is.
 	unknown := false
-	scopes := topicscope.Of(appID, func(name string) (string, bool) {
+	scopes := pubsubrule.TopicScopesOf(appID, func(name string) (string, bool) {
 		value, field := setting(broker, name)
 		unknown = unknown || name == use.scopes && field != "" && (value == "" || appID == "")
 		return value, value != ""

@@ -3,15 +3,15 @@ package broker
 import (
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule/topicscope"
+	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
 // Scopes says which topics of a component the app may use.
-type Scopes struct{ topicscope.Scopes }
+type Scopes struct{ pubsubrule.TopicScopes }
 
 func newScopes(spec component.Spec, appID string) Scopes {
-	return Scopes{topicscope.Of(appID, spec.Property)}
+	return Scopes{pubsubrule.TopicScopesOf(appID, spec.Property)}
 }
 
 // MayPublish reports whether the app may publish to the topic.

@@ -1,36 +1,37 @@
-// Package topicscope reads the settings of a pubsub component that say which topics an app may use. The sidecar applies
-// them, and "dapr lint" checks them.
-package topicscope
+package pubsubrule
 
 import (
 	"slices"
 	"strings"
 )
 
-// Scopes says which topics of a component an app may use.
-type Scopes struct {
+// This file reads the settings of a pubsub component that say which topics an app may use. The sidecar applies
+// them, and "dapr lint" checks them.
+
+// TopicScopes says which topics of a component an app may use.
+type TopicScopes struct {
 	// Allowed, if not empty, are the only topics that any app may use.
 	Allowed []string
 	// Protected are topics that an app may use only if its publish or subscribe scope lists them.
 	Protected []string
 	// Publish and Subscribe restrict this app.
-	Publish, Subscribe Scope
+	Publish, Subscribe TopicScope
 }
 
-// Scope is the app's part of publishingScopes or subscriptionScopes.
-type Scope struct {
+// TopicScope is the app's part of publishingScopes or subscriptionScopes.
+type TopicScope struct {
 	// Restricted says that the app is listed.
 	Restricted bool
 	Topics     []string
 }
 
-// Of returns the Scopes of an app. property returns a setting of the component.
-func Of(appID string, property func(name string) (string, bool)) Scopes {
+// TopicScopesOf returns the TopicScopes of an app. property returns a setting of the component.
+func TopicScopesOf(appID string, property func(name string) (string, bool)) TopicScopes {
 	list := func(name, separator string) []string {
 		value, _ := property(name)
 		return splitList(value, separator)
 	}
-	of := func(name string) (s Scope) {
+	of := func(name string) (s TopicScope) {
 		for _, entry := range list(name, ";") {
 			app, topics, _ := strings.Cut(entry, "=")
 			if strings.TrimSpace(app) == appID {
@@ -40,7 +41,7 @@ func Of(appID string, property func(name string) (string, bool)) Scopes {
 		}
 		return s
 	}
-	return Scopes{Allowed: list("allowedTopics", ","), Protected: list("protectedTopics", ","), Publish: of("publishingScopes"), Subscribe: of("subscriptionScopes")}
+	return TopicScopes{Allowed: list("allowedTopics", ","), Protected: list("protectedTopics", ","), Publish: of("publishingScopes"), Subscribe: of("subscriptionScopes")}
 }
 
 // splitList splits a list and removes spaces and empty items.
@@ -56,7 +57,7 @@ func splitList(s, separator string) []string {
 }
 
 // Allows reports whether the app may use a topic. use is s.Publish or s.Subscribe.
-func (s *Scopes) Allows(use Scope, topic string) bool {
+func (s *TopicScopes) Allows(use TopicScope, topic string) bool {
 	if len(s.Allowed) > 0 && !slices.Contains(s.Allowed, topic) {
 		return false
 	}
