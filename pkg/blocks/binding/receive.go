@@ -21,7 +21,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/app/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
@@ -306,7 +305,7 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 			b.log.Warn(events.Omitted, "route", route, "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
 		})
 	}
-	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, approute.Request(http.MethodPost, route, header, event.Data))
+	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, app.RouteRequest(http.MethodPost, route, header, event.Data))
 	if err != nil {
 		return nil, sessiondelivery.Explain(ctx, err)
 	}

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/app/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
@@ -103,7 +102,7 @@ func (r *switchedReader) markIfIdle() {
 // askHTTP returns why the app does not handle the events, or "" if it does.
 func (b *Block) askHTTP(ctx context.Context, header http.Header, _, route string) (whyNot string, err error) {
 	header.Set("Content-Type", "application/json")
-	resp, err := b.o.App.Invoke(ctx, approute.Request(http.MethodOptions, route, header, nil))
+	resp, err := b.o.App.Invoke(ctx, app.RouteRequest(http.MethodOptions, route, header, nil))
 	if err != nil {
 		return "", err
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/app/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 )
 
@@ -105,7 +104,7 @@ func allowsPost(ctx context.Context, channel *app.Channel, path string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	resp, err := channel.Invoke(ctx, approute.Request(http.MethodOptions, path, http.Header{}, nil))
+	resp, err := channel.Invoke(ctx, app.RouteRequest(http.MethodOptions, path, http.Header{}, nil))
 	if err != nil {
 		return false
 	}

@@ -20,7 +20,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/app/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
@@ -67,7 +66,7 @@ func (a *appCaller) sendHTTP(ctx context.Context, s *subscription.Subscription, 
 // maxResponse bytes.
 func (a *appCaller) post(ctx context.Context, path string, header http.Header, contentType string, data []byte) ([]byte, error) {
 	header["Content-Type"] = []string{contentType}
-	resp, err := sessiondelivery.App(ctx, a.app).Invoke(ctx, approute.Request(http.MethodPost, path, header, data))
+	resp, err := sessiondelivery.App(ctx, a.app).Invoke(ctx, app.RouteRequest(http.MethodPost, path, header, data))
 	if err != nil {
 		return nil, classifyCallError(ctx, err)
 	}
