@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -66,7 +66,7 @@ func (b *Block) CreateReminder(ctx context.Context, a Alarm, policy *commonv1.Jo
 	}
 	err = b.o.Scheduler.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: a.Name, Metadata: about, Overwrite: overwrite, Job: job})
 	if status.Code(err) == codes.AlreadyExists {
-		outcome.MarkExpected(ctx)
+		diagnostics.MarkExpected(ctx)
 		return apierror.New("ERR_ACTOR_REMINDER_ALREADY_EXISTS", http.StatusConflict, codes.AlreadyExists, "actor reminder already exists: %s", a.Name)
 	}
 	return creating.fail(err)

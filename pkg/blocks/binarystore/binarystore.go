@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -164,7 +164,7 @@ func call(ctx context.Context, target *outbound.Target, operation int, f func(co
 		return err
 	}
 	if errors.Is(mistake, ErrExists) || errors.Is(mistake, ErrNotFound) && operation == opDelete {
-		outcome.MarkExpected(ctx)
+		diagnostics.MarkExpected(ctx)
 	}
 	return mistake
 }

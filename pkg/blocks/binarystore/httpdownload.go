@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 )
 
 // rangeAttempts is how often a range is requested of a file that keeps being replaced. After that, the whole file is sent.
@@ -23,7 +23,7 @@ func (b *Block) head(w http.ResponseWriter, r *http.Request) error {
 	info, err := b.Stat(r.Context(), store, name)
 	if err != nil {
 		if apierror.From(err).Code == codeFileNotFound {
-			outcome.MarkExpected(r.Context())
+			diagnostics.MarkExpected(r.Context())
 		}
 		return err
 	}

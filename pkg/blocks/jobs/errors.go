@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
 
@@ -73,7 +73,7 @@ func (b *Block) failure(op operation, name string, err error) error {
 // exists.
 func (b *Block) schedulingFailure(ctx context.Context, name string, err error) error {
 	if status.Code(err) == codes.AlreadyExists {
-		outcome.MarkExpected(ctx)
+		diagnostics.MarkExpected(ctx)
 	}
 	return b.failure(scheduling, name, err)
 }

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -69,7 +69,7 @@ func expecting[R any](ctx context.Context, target *outbound.Target, operation in
 		return response{result: result}, err
 	})
 	if o.err != nil {
-		outcome.MarkExpected(ctx)
+		diagnostics.MarkExpected(ctx)
 		err = o.err
 	}
 	return o.result, FromDriver(err)

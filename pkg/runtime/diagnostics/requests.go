@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
 )
 
 // SetComponents replaces the names of the app's components. The caller must not change the map afterwards.
@@ -36,25 +35,25 @@ func (r *Recorder) RecordRequest(operation, component string, err error, relayed
 		component = ""
 	}
 	s := symptom.Subject{Kind: symptom.Refused, Name: component, Reason: operation}
-	verdict := outcome.Of(err, relayed)
+	verdict := VerdictOf(err, relayed)
 	if err != nil && r.Notifies() {
 		r.notifyOfRefusal(operation, verdict, apierror.From(err))
 	}
 	switch verdict {
-	case outcome.Accepted:
+	case Accepted:
 		r.clear(s, "")
-	case outcome.Refused:
+	case Refused:
 		s.Name = strings.Clone(component) // the subject must not keep the request in memory
 		r.add(s, "", errors.New(apierror.From(err).Message), ifItLasts)
-	case outcome.Unknown:
+	case Unknown:
 	}
 }
 
 // notifyOfRefusal reports a mistake of the app that the log omits. Not finding something is a normal result, except
 // for an event, which is then lost.
-func (r *Recorder) notifyOfRefusal(operation string, verdict outcome.Verdict, e *apierror.Error) {
+func (r *Recorder) notifyOfRefusal(operation string, verdict Verdict, e *apierror.Error) {
 	losesEvent := e.HTTP == http.StatusNotFound && strings.HasPrefix(operation, "RaiseEvent")
-	if verdict == outcome.Refused || losesEvent {
+	if verdict == Refused || losesEvent {
 		r.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "the sidecar has refused a request (" + operation + ")", Cause: e.Message})
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory/budget"
 )
@@ -100,7 +100,7 @@ func (s *Server) label(fullMethod string) string {
 	return "other"
 }
 
-var errToken = outcome.StatusRefusal(codes.Unauthenticated, "invalid api token")
+var errToken = diagnostics.StatusRefusal(codes.Unauthenticated, "invalid api token")
 
 // admit checks the API token and whether the method is offered, and starts the span
 // of the call, also of one that it refuses. Call end with the result. The returned context

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -32,7 +32,7 @@ func (l messageLimit) check(action string, message any) error {
 	if n <= int(l) {
 		return nil
 	}
-	return outcome.StatusRefusal(codes.ResourceExhausted, fmt.Sprintf("%s message larger than max (%d vs. %d): the limit is %s; raise it with --max-body-size",
+	return diagnostics.StatusRefusal(codes.ResourceExhausted, fmt.Sprintf("%s message larger than max (%d vs. %d): the limit is %s; raise it with --max-body-size",
 		action, n, l, quantity.Exact(int64(l))))
 }
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 )
 
 // Methods are the methods of the Dapr service that one building block
@@ -126,7 +126,7 @@ func refusedMethods(methods map[string]method, f apifilter.Filter) map[string]er
 	for name, m := range methods {
 		switch {
 		case m.operation.Group == "":
-			refused[name] = outcome.StatusRefusal(codes.Unimplemented, "method "+strings.TrimPrefix(name, prefix)+" is not available yet")
+			refused[name] = diagnostics.StatusRefusal(codes.Unimplemented, "method "+strings.TrimPrefix(name, prefix)+" is not available yet")
 		case !f.Allows(m.operation):
 			refused[name] = errNotAllowed
 		}
@@ -134,7 +134,7 @@ func refusedMethods(methods map[string]method, f apifilter.Filter) map[string]er
 	return refused
 }
 
-var errNotAllowed = outcome.StatusRefusal(codes.Unimplemented, "requested endpoint is not available: the Configuration's API lists do not allow it")
+var errNotAllowed = diagnostics.StatusRefusal(codes.Unimplemented, "requested endpoint is not available: the Configuration's API lists do not allow it")
 
 // proxied is the operation of calling an app's own gRPC service through the
 // sidecar.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -37,7 +37,7 @@ func trace(ctx context.Context, t *tracing.Tracer, method string) (traced contex
 			)
 		}
 		if err != nil {
-			outcome.MarkFailed(span, err.Error())
+			diagnostics.MarkFailed(span, err.Error())
 		}
 		span.End()
 	}

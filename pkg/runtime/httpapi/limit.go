@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -60,7 +60,7 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 // recognize.
 func (b *limitedBody) refuse() error {
 	b.refused.Store(true)
-	return outcome.Refusal(fmt.Errorf("stream too large: the limit for a body is %s; raise it with --max-body-size", quantity.Exact(b.limit)))
+	return diagnostics.Refusal(fmt.Errorf("stream too large: the limit for a body is %s; raise it with --max-body-size", quantity.Exact(b.limit)))
 }
 
 // discardRest reads what is left of a refused body. Many clients read the response only after they

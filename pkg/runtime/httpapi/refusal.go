@@ -10,20 +10,20 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 // noRoute stands for the route of a request that has none.
 var noRoute = &Route{Name: "unknown route"}
 
-var errMiddleware = outcome.Refusal(errors.New("a middleware of the Configuration's spec.httpPipeline has refused the request"))
+var errMiddleware = diagnostics.Refusal(errors.New("a middleware of the Configuration's spec.httpPipeline has refused the request"))
 
 // refuse responds to a request that may not reach the step trace. The request gets a span, but the response does not
 // name it.
 func (a *api) refuse(rec *recorder, r *http.Request, status int, reason string) {
 	http.Error(rec, reason, status)
-	rec.err = outcome.Refusal(errors.New(reason))
+	rec.err = diagnostics.Refusal(errors.New(reason))
 	if rec.route.isTraced() {
 		_, _, span := a.set.Tracer.Start(r.Context(), trace.SpanKindClient, r.URL.Path, tracing.FromHeader(r.Header))
 		endSpan(span, rec, r)
@@ -37,11 +37,11 @@ func (a *api) explainNoRoute(rec *recorder, r *http.Request) {
 		rec.meant = &invokeByHeader
 	}
 	if rec.meant != nil {
-		rec.err = outcome.Refusal(fmt.Errorf("the Configuration's API lists do not allow the group %s in version %s", rec.meant.Group, rec.meant.Version))
+		rec.err = diagnostics.Refusal(fmt.Errorf("the Configuration's API lists do not allow the group %s in version %s", rec.meant.Group, rec.meant.Version))
 		return
 	}
 	rec.meant = noRoute
-	rec.err = outcome.Refusal(fmt.Errorf("the API has no route for %.20s %.200q, and no header dapr-app-id names an app to call", r.Method, r.URL.Path))
+	rec.err = diagnostics.Refusal(fmt.Errorf("the API has no route for %.20s %.200q, and no header dapr-app-id names an app to call", r.Method, r.URL.Path))
 }
 
 // recordRequest notes for the symptoms how a request has ended. What tools ask for does not count.

@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
-	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics/outcome"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -61,5 +61,5 @@ func endSpan(span trace.Span, rec *recorder, r *http.Request) {
 	if status >= http.StatusBadRequest { // otherwise the response was aborted after its header
 		reason = fmt.Sprintf("Code(%d): %s: %s", status, http.StatusText(status), reason)
 	}
-	outcome.MarkFailed(span, reason)
+	diagnostics.MarkFailed(span, reason)
 }

@@ -1,6 +1,4 @@
-// Package outcome classifies the errors of API calls for traces and symptoms. It tells refusals from normal results,
-// and words the reason of a failure for a span.
-package outcome
+package diagnostics
 
 import (
 	"context"
@@ -16,6 +14,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
+
+// This file classifies the errors of API calls for traces and symptoms. It tells refusals from normal results,
+// and words the reason of a failure for a span.
 
 // MarkExpected says that the error with which the API call of ctx is about to end is no failure. It is for the errors
 // by which an app learns whether something exists, such as the index that it creates at each start. The span keeps its
@@ -74,9 +75,9 @@ const (
 	Unknown
 )
 
-// Of returns the verdict for the error of an API call, which may be nil. relayed is true for service invocation, whose
+// VerdictOf returns the verdict for the error of an API call, which may be nil. relayed is true for service invocation, whose
 // statuses come from another app.
-func Of(err error, relayed bool) Verdict {
+func VerdictOf(err error, relayed bool) Verdict {
 	switch {
 	case err == nil:
 		return Accepted
