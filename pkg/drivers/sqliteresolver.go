@@ -12,7 +12,7 @@ import (
 	kitlogger "github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
@@ -48,7 +48,7 @@ func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
 		return err
 	}
 	db := *resolverDBField.Of(opened)
-	if r.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx)); err != nil {
+	if r.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), db, sqliteguard.RestartSidecars, driverreport.LostFilesReporter(ctx)); err != nil {
 		return errors.Join(err, opened.Close())
 	}
 	r.Resolver = opened

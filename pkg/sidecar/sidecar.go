@@ -31,7 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -87,7 +87,7 @@ type Sidecar struct {
 	tracer     *tracing.Tracer
 	symptoms   *diagnostics.Recorder
 	admission  *admission.Load
-	lostFiles  lostfiles.List
+	lostFiles  driverreport.LostFiles
 	risks      serverrisk.List
 	app        *app.Channel            // nil when the app takes no calls
 	sessions   *join.Registry          // nil unless "dapr run --join" is allowed

@@ -122,7 +122,7 @@ type Block struct {
 	calls    *telemetry.ComponentMetrics
 	events   *telemetry.ComponentMetrics
 	bindings *component.Set[*binding]
-	statuses driverreport.List
+	statuses driverreport.Receivers
 	crons    *cronjob.Jobs // nil without a scheduler
 	// successors has the last Successor of each name.
 	successors sync.Map

@@ -94,7 +94,7 @@ func (b *Block) keepReading(ctx context.Context, name string, in *binding) {
 }
 
 // read subscribes with the driver. It returns when the context has ended and the app has responded to the running events.
-func (b *Block) read(ctx context.Context, name string, in *binding, state *driverreport.Status) {
+func (b *Block) read(ctx context.Context, name string, in *binding, state *driverreport.Receiving) {
 	r := &receiver{block: b, name: name, in: in, running: make(chan struct{}, maxEvents), waitingLog: rate.Sometimes{Interval: time.Minute}}
 	r.window = b.o.Rules.Admission().NewWindow()
 	// An app that never responds must not block a new version of the component. When the

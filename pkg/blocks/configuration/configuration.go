@@ -62,7 +62,7 @@ type Block struct {
 	stores        *component.Set[*store]
 	subscriptions subscriptions
 	callers       callers
-	statuses      driverreport.List
+	statuses      driverreport.Receivers
 }
 
 var (

@@ -252,7 +252,7 @@ func (b *Block) follow(s *subscription, started func()) error {
 // watch makes changes wait for the client until the subscription ends, the store is replaced or
 // closed, or a change could be missed. It calls started when it notices every change. If the
 // subscription has started before, the client also gets all items.
-func (b *Block) watch(s *subscription, status *driverreport.Status, started func()) error {
+func (b *Block) watch(s *subscription, status *driverreport.Receiving, started func()) error {
 	open, err := b.open(s.Store)
 	if err != nil {
 		return err

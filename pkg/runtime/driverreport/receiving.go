@@ -26,8 +26,8 @@ const (
 	maxReason = 1000
 )
 
-// List has the statuses of a block. The zero value is empty. It is safe for concurrent use.
-type List struct {
+// Receivers has the statuses of a block. The zero value is empty. It is safe for concurrent use.
+type Receivers struct {
 	// Kind is the Kind of the entries.
 	Kind string
 
@@ -35,24 +35,24 @@ type List struct {
 }
 
 // Add returns the status of a subscription, or of a binding if topic is empty. The caller must call remove.
-func (l *List) Add(component, topic string, secrets *credential.Hider) (s *Status, remove func()) {
-	s = &Status{component: component, topic: topic, secrets: secrets, failures: make(map[string]failure)}
+func (l *Receivers) Add(component, topic string, secrets *credential.Hider) (s *Receiving, remove func()) {
+	s = &Receiving{component: component, topic: topic, secrets: secrets, failures: make(map[string]failure)}
 	l.statuses.Store(s, nil)
 	return s, func() { l.statuses.Delete(s) }
 }
 
 // Describe adds those that cannot receive to the sidecar's metadata.
-func (l *List) Describe(res *runtimev1.GetMetadataResponse) {
+func (l *Receivers) Describe(res *runtimev1.GetMetadataResponse) {
 	for s := range l.statuses.Range {
-		if e, failing := s.(*Status).entry(); failing {
+		if e, failing := s.(*Receiving).entry(); failing {
 			e.Kind = l.Kind
 			symptom.AddNotReceiving(res, e)
 		}
 	}
 }
 
-// Status says whether one subscription or binding receives. It is safe for concurrent use.
-type Status struct {
+// Receiving says whether one subscription or binding receives. It is safe for concurrent use.
+type Receiving struct {
 	component, topic string
 	secrets          *credential.Hider
 
@@ -72,7 +72,7 @@ type failure struct {
 func (f failure) endedBefore(t time.Time) bool { return !f.until.IsZero() && !f.until.After(t) }
 
 // Since returns since when events can arrive without an interruption, or the zero time if they cannot.
-func (s *Status) Since() time.Time {
+func (s *Receiving) Since() time.Time {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,9 +89,9 @@ func (s *Status) Since() time.Time {
 }
 
 // Set records the error that keeps all events away, or with nil that they can arrive.
-func (s *Status) Set(err error) { s.set("", err, time.Time{}) }
+func (s *Receiving) Set(err error) { s.set("", err, time.Time{}) }
 
-func (s *Status) set(part string, err error, until time.Time) {
+func (s *Receiving) set(part string, err error, until time.Time) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +121,7 @@ func (s *Status) set(part string, err error, until time.Time) {
 }
 
 // entry returns the oldest failure that has not ended.
-func (s *Status) entry() (e symptom.NotReceivingEntry, failing bool) {
+func (s *Receiving) entry() (e symptom.NotReceivingEntry, failing bool) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +137,7 @@ func (s *Status) entry() (e symptom.NotReceivingEntry, failing bool) {
 
 // attempt is one call of a driver that subscribes.
 type attempt struct {
-	status *Status
+	status *Receiving
 	end    context.CancelCauseFunc
 	ended  func() error
 }
@@ -146,7 +146,7 @@ type attemptKey struct{}
 
 // Begin returns the context for subscribing with a driver. It ends with end, or when the driver calls Restart. What the
 // driver has reported in an earlier context no longer counts.
-func (s *Status) Begin(parent context.Context) (ctx context.Context, end context.CancelCauseFunc) {
+func (s *Receiving) Begin(parent context.Context) (ctx context.Context, end context.CancelCauseFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.resumed = time.Time{}

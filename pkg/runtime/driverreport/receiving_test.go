@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
-func entries(l *driverreport.List) []symptom.NotReceivingEntry {
+func entries(l *driverreport.Receivers) []symptom.NotReceivingEntry {
 	res := new(runtimev1.GetMetadataResponse)
 	l.Describe(res)
 	return symptom.ReadNotReceiving(res.GetExtendedMetadata())
@@ -22,7 +22,7 @@ func entries(l *driverreport.List) []symptom.NotReceivingEntry {
 
 func TestAFailureKeepsItsStartUntilItHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l driverreport.List
+		var l driverreport.Receivers
 		s, remove := l.Add("bus", "orders", nil)
 		require.Empty(t, entries(&l))
 		start := time.Now().UTC()
@@ -45,7 +45,7 @@ func TestAFailureKeepsItsStartUntilItHasEnded(t *testing.T) {
 
 func TestADriverReportsThroughItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l driverreport.List
+		var l driverreport.Receivers
 		s, _ := l.Add("stream", "", nil)
 		ctx, _ := s.Begin(t.Context())
 		refused := errors.New("refused")

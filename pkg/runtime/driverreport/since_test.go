@@ -13,7 +13,7 @@ import (
 
 func TestEachInterruptionRestartsTheTimeOfReceiving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		status, _ := new(driverreport.List).Add("bus", "orders", nil)
+		status, _ := new(driverreport.Receivers).Add("bus", "orders", nil)
 		ctx, end := status.Begin(t.Context())
 		defer end(nil)
 		assert.Zero(t, status.Since())

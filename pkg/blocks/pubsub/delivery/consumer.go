@@ -88,7 +88,7 @@ type Consumer struct {
 
 	progress progress
 	// reception says whether the consumer is subscribed at the broker, and is nil until Run is called.
-	reception atomic.Pointer[driverreport.Status]
+	reception atomic.Pointer[driverreport.Receiving]
 }
 
 // NewConsumer returns a consumer that passes the subscription's events to send, once Run is called. send may be nil if
@@ -164,7 +164,7 @@ func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 
 // consume subscribes once, and processes events until that subscription ends. The caller then subscribes again, so
 // consume first backs off if the broker has failed, or waits for the app's port to open if the app is down.
-func (c *Consumer) consume(ctx context.Context, status *driverreport.Status, tried func(error)) {
+func (c *Consumer) consume(ctx context.Context, status *driverreport.Receiving, tried func(error)) {
 	subscriptionCtx, cancel := status.Begin(ctx)
 	c.unsubscribe.Store(&cancel)
 	subscriptionCtx, account := c.manager.memory.Open(subscriptionCtx, c.logOutOfMemory)

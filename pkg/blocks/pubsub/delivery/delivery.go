@@ -69,7 +69,7 @@ type Manager struct {
 	o          Options
 	caller     *appCaller
 	running    runningConsumers
-	statuses   driverreport.List
+	statuses   driverreport.Receivers
 	trackers   trackers
 	broadcasts broadcasts
 	// memory is shared by the events of all consumers. It is nil without a memory limit.

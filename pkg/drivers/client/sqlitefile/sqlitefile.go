@@ -21,7 +21,7 @@ import (
 	"modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -86,7 +86,7 @@ func New(ctx context.Context, settings metadata.Base, format Format) (*File, err
 	}
 	uri := url.URL{Path: "/" + strings.TrimPrefix(filepath.ToSlash(path), "/")}
 	options := "?mode=rw&_pragma=journal_mode(WAL)" + syncOptions(settings)
-	return open(path, "file:"+uri.EscapedPath()+options, format, lostfiles.Reporter(ctx))
+	return open(path, "file:"+uri.EscapedPath()+options, format, driverreport.LostFilesReporter(ctx))
 }
 
 // syncOptions makes each commit wait for the disk, unless the file ends with a run of "dapr test". On macOS, only

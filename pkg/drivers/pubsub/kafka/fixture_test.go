@@ -201,7 +201,7 @@ type inbox struct {
 	events   chan *pubsub.NewMessage
 	removed  atomic.Int64
 	dropped  atomic.Int64 // for other reasons
-	statuses driverreport.List
+	statuses driverreport.Receivers
 	end      func()
 }
 

@@ -52,7 +52,7 @@ func Recovers(t *testing.T, spec component.Spec, topic string, fault Fault) {
 // BindingRecovers is Recovers for an open binding that receives what it sends.
 func BindingRecovers(t *testing.T, binding bindings.InputOutputBinding, fault Fault) {
 	t.Helper()
-	var statuses driverreport.List
+	var statuses driverreport.Receivers
 	status, remove := statuses.Add("binding", "", nil)
 	defer remove()
 	ctx, end := status.Begin(t.Context())

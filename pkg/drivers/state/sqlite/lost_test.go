@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/system/guardtest"
 	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -46,7 +46,7 @@ func TestLostFiles(t *testing.T) {
 
 func TestEveryCallNamesTheLostFile(t *testing.T) {
 	guardtest.SkipOnWindows(t)
-	var list lostfiles.List
+	var list driverreport.LostFiles
 	ctx, file, s := t.Context(), filepath.Join(t.TempDir(), "state.db"), newStore()
 	require.NoError(t, s.Init(list.Attach(ctx, "carts", telemetry.Discard()), properties(file)))
 	require.NoError(t, os.Remove(file))

@@ -33,7 +33,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
 	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
 )
@@ -93,7 +93,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 			err = s.readBusyTimeout(context.WithoutCancel(ctx))
 		}
 		if err == nil {
-			s.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), s.db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx))
+			s.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), s.db, sqliteguard.RestartSidecars, driverreport.LostFilesReporter(ctx))
 		}
 		if err == nil {
 			err = s.startCleanup(ctx)

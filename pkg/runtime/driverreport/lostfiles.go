@@ -1,6 +1,4 @@
-// Package lostfiles lets a driver tell the sidecar that its files were deleted or replaced. That is a symptom at once,
-// also while no call uses the component. The driver reaches the sidecar through the context with which it is opened.
-package lostfiles
+package driverreport
 
 import (
 	"context"
@@ -11,8 +9,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
-// List has the components of a sidecar that have lost their files. The zero value is empty. It is safe for concurrent use.
-type List struct {
+// This file lets a driver tell the sidecar that its files were deleted or replaced. That is a symptom at once,
+// also while no call uses the component. The driver reaches the sidecar through the context with which it is opened.
+
+// LostFiles has the components of a sidecar that have lost their files. The zero value is empty. It is safe for concurrent use.
+type LostFiles struct {
 	// lost has a symptom for each call of Attach, because the old and the new version of a component share their name.
 	lost sync.Map
 }
@@ -20,7 +21,7 @@ type List struct {
 type reporterKey struct{}
 
 // Attach returns the context for opening a component.
-func (l *List) Attach(ctx context.Context, component string, log *slog.Logger) context.Context {
+func (l *LostFiles) Attach(ctx context.Context, component string, log *slog.Logger) context.Context {
 	subject := &symptom.Subject{Kind: symptom.Component, Name: component}
 	return context.WithValue(ctx, reporterKey{}, func(err error) {
 		if err == nil {
@@ -33,9 +34,9 @@ func (l *List) Attach(ctx context.Context, component string, log *slog.Logger) c
 	})
 }
 
-// Reporter returns the function that records the error of a driver, or with nil that the driver is closed. It does
+// LostFilesReporter returns the function that records the error of a driver, or with nil that the driver is closed. It does
 // nothing unless ctx is from Attach.
-func Reporter(ctx context.Context) func(error) {
+func LostFilesReporter(ctx context.Context) func(error) {
 	if report, ok := ctx.Value(reporterKey{}).(func(error)); ok {
 		return report
 	}
@@ -43,7 +44,7 @@ func Reporter(ctx context.Context) func(error) {
 }
 
 // Symptoms is a source of symptoms.
-func (l *List) Symptoms(context.Context) (found []symptom.Symptom) {
+func (l *LostFiles) Symptoms(context.Context) (found []symptom.Symptom) {
 	for _, s := range l.lost.Range {
 		found = append(found, s.(symptom.Symptom))
 	}
