@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/receivelog"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
 
@@ -106,7 +106,7 @@ func (q *queue) Read(ctx context.Context, handler bindings.Handler) error {
 			<-reading.Done() // or the driver would take and fail one event after the other
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", receivelog.ErrEvent, err)
+			return nil, fmt.Errorf("%w: %w", driverreport.ErrEvent, err)
 		}
 		return response, nil
 	})

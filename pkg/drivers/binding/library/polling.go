@@ -7,7 +7,7 @@ import (
 
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/receivelog"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 // pausing is the log of a driver that asks its server again at once after an error, such as that of a
@@ -18,7 +18,7 @@ type pausing struct{ logger.Logger }
 func (p pausing) Errorf(format string, args ...any) {
 	p.Logger.Errorf(format, args...)
 	for _, arg := range args {
-		if err, ok := arg.(error); ok && !errors.Is(err, receivelog.ErrEvent) && !errors.Is(err, context.Canceled) {
+		if err, ok := arg.(error); ok && !errors.Is(err, driverreport.ErrEvent) && !errors.Is(err, context.Canceled) {
 			time.Sleep(time.Second)
 		}
 	}

@@ -7,17 +7,17 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/receivelog"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 // watched is a driver that says only in its log that it cannot receive events.
 type watched struct {
 	bindings.InputOutputBinding
-	log *receivelog.Log
+	log *driverreport.ReceiveLog
 }
 
 func watch(l logger.Logger, newDriver func(logger.Logger) bindings.InputOutputBinding) watched {
-	log := receivelog.New(l)
+	log := driverreport.NewReceiveLog(l)
 	return watched{newDriver(log), log}
 }
 

@@ -22,7 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/receivelog"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
 
@@ -54,8 +54,8 @@ type Description struct {
 // contrib.BulkPublisher if the library's driver is one, or if this package has batches for it.
 func (d Description) Wrap(newDriver func(logger.Logger) contrib.PubSub) func(logger.Logger) contrib.PubSub {
 	return func(l logger.Logger) contrib.PubSub {
-		wrapper := &driver{description: d, newDriver: func() (contrib.PubSub, *receivelog.Log) {
-			log := receivelog.New(l)
+		wrapper := &driver{description: d, newDriver: func() (contrib.PubSub, *driverreport.ReceiveLog) {
+			log := driverreport.NewReceiveLog(l)
 			return newDriver(log), log
 		}}
 		wrapper.PubSub, wrapper.log = wrapper.newDriver()
@@ -72,8 +72,8 @@ func (d Description) Wrap(newDriver func(logger.Logger) contrib.PubSub) func(log
 type driver struct {
 	contrib.PubSub
 	description Description
-	log         *receivelog.Log // that of PubSub
-	newDriver   func() (contrib.PubSub, *receivelog.Log)
+	log         *driverreport.ReceiveLog // that of PubSub
+	newDriver   func() (contrib.PubSub, *driverreport.ReceiveLog)
 	metadata    contrib.Metadata
 	behaviour   pubsub.Behaviour
 	// subscribing lets one subscription begin at a time. Drivers change maps, and policies at the broker,

@@ -1,8 +1,4 @@
-// Package receivelog tells a block when a driver of the component library cannot receive events.
-//
-// These drivers receive in the background, and their log is the only sign of a failure. Some then stop for good, and
-// none creates a lost queue or subscription again. So this package knows their lines, for the version in go.mod.
-package receivelog
+package driverreport
 
 import (
 	"context"
@@ -13,9 +9,12 @@ import (
 	"sync"
 
 	"github.com/dapr/kit/logger"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
+
+// This file tells a block when a driver of the component library cannot receive events.
+//
+// These drivers receive in the background, and their log is the only sign of a failure. Some then stop for good, and
+// none creates a lost queue or subscription again. So this package knows their lines, for the version in go.mod.
 
 // line is a line with which a driver says that it cannot receive.
 type line struct {
@@ -50,8 +49,8 @@ var lines = []line{
 // ErrEvent marks the failure of one event, for a driver that logs it in the same way as an error of its server.
 var ErrEvent = errors.New("event failed")
 
-// Log is the log of one driver. It is safe for concurrent use.
-type Log struct {
+// ReceiveLog is the log of one driver. It is safe for concurrent use.
+type ReceiveLog struct {
 	logger.Logger
 	// followers has each *follower as a key.
 	followers sync.Map
@@ -62,16 +61,16 @@ type follower struct {
 	fail  func(err error, restart bool)
 }
 
-// New returns a log that writes to l.
-func New(l logger.Logger) *Log { return &Log{Logger: l} }
+// NewReceiveLog returns a log that writes to l.
+func NewReceiveLog(l logger.Logger) *ReceiveLog { return &ReceiveLog{Logger: l} }
 
 // Follow passes the driver's failures to the subscription of ctx, until that ends. A binding has no topic.
-func (l *Log) Follow(ctx context.Context, topic string) {
+func (l *ReceiveLog) Follow(ctx context.Context, topic string) {
 	f := &follower{topic: topic, fail: func(err error, restart bool) {
 		if restart {
-			driverreport.Restart(ctx, err)
+			Restart(ctx, err)
 		} else {
-			driverreport.Mention(ctx, err)
+			Mention(ctx, err)
 		}
 	}}
 	l.followers.Store(f, nil)
@@ -79,18 +78,18 @@ func (l *Log) Follow(ctx context.Context, topic string) {
 }
 
 // Errorf implements logger.Logger.
-func (l *Log) Errorf(format string, args ...any) {
+func (l *ReceiveLog) Errorf(format string, args ...any) {
 	l.Logger.Errorf(format, args...)
 	l.examine(format, args)
 }
 
 // Warnf implements logger.Logger.
-func (l *Log) Warnf(format string, args ...any) {
+func (l *ReceiveLog) Warnf(format string, args ...any) {
 	l.Logger.Warnf(format, args...)
 	l.examine(format, args)
 }
 
-func (l *Log) examine(format string, args []any) {
+func (l *ReceiveLog) examine(format string, args []any) {
 	i := slices.IndexFunc(lines, func(known line) bool { return strings.HasPrefix(format, known.start) })
 	if i < 0 {
 		return
