@@ -32,7 +32,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -88,7 +87,7 @@ type Sidecar struct {
 	symptoms   *diagnostics.Recorder
 	admission  *admission.Load
 	lostFiles  driverreport.LostFiles
-	risks      serverrisk.List
+	risks      driverreport.Risks
 	app        *app.Channel            // nil when the app takes no calls
 	sessions   *join.Registry          // nil unless "dapr run --join" is allowed
 	scheduler  *schedulerclient.Client // nil without a scheduler

@@ -75,7 +75,7 @@ var suites = []suite{
 	{dir: "pkg/controlplane/scheduler/pgstore", needs: "servers", left: "PgBouncer, TLS and the faults of the database"},
 	{dir: "pkg/drivers/all", left: "the comparison of lint with the sidecar for every setting"},
 	{dir: "pkg/drivers/vector/postgresql", needs: "servers", left: "pgvector"},
-	{dir: "pkg/runtime/driverreport/serverrisk", needs: "servers", left: "the servers other than Redis"},
+	{dir: "pkg/runtime/driverreport", needs: "servers", left: "the servers other than Redis"},
 	{dir: "pkg/drivers/pubsub/kafka", left: "the tests that wait for the periodic checks of the driver"},
 	{dir: "pkg/blocks/workflow/engine", left: "the faults at each write of a backlog"},
 	{dir: "pkg/drivers/pubsub/mqtt", needs: "servers", left: "Mosquitto"},

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 // WarnOfLoss has the sidecar warn while a crash of the server can lose commits. table is the quoted name of a table that
@@ -21,14 +21,14 @@ func (p *Pool) WarnOfLoss(ctx context.Context, table string) {
 			"Set it to on for the component's user, or to off in connectionString if you accept that",
 		"UNLOGGED": "The table " + table + " is unlogged, so PostgreSQL empties it after a crash or a failover. Run ALTER TABLE " + table + " SET LOGGED",
 	}
-	p.risks = serverrisk.Watch(ctx, func(ctx context.Context) ([]serverrisk.Risk, error) {
+	p.risks = driverreport.WatchRisks(ctx, func(ctx context.Context) ([]driverreport.Risk, error) {
 		rows, err := p.Query(ctx, query, pgx.QueryExecModeExec, table) // this mode works with every pooler
 		if err != nil {
 			return nil, err
 		}
-		return pgx.CollectRows(rows, func(row pgx.CollectableRow) (serverrisk.Risk, error) {
+		return pgx.CollectRows(rows, func(row pgx.CollectableRow) (driverreport.Risk, error) {
 			setting, err := pgx.RowTo[string](row)
-			return serverrisk.Risk{Setting: setting, Advice: advice[setting]}, err
+			return driverreport.Risk{Setting: setting, Advice: advice[setting]}, err
 		})
 	})
 }

@@ -25,7 +25,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -44,7 +44,7 @@ type Pool struct {
 	pool   *pgxpool.Pool
 	config *pgxpool.Config
 	gate   *conns.Gate
-	risks  *serverrisk.Watcher
+	risks  *driverreport.RiskWatcher
 
 	timeout     time.Duration
 	connections conns.Group

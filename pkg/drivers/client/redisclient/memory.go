@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 // Contents describes the keys of a component.
@@ -26,7 +26,7 @@ type Contents struct {
 // WatchMemory has the sidecar warn while a server can evict the component's keys, or is full. Call it once, with
 // the context that opens the component.
 func (c *Client) WatchMemory(ctx context.Context, contents Contents) {
-	c.risks = serverrisk.Watch(ctx, func(ctx context.Context) ([]serverrisk.Risk, error) {
+	c.risks = driverreport.WatchRisks(ctx, func(ctx context.Context) ([]driverreport.Risk, error) {
 		var mu sync.Mutex
 		var harmful []string
 		var full atomic.Bool
@@ -46,12 +46,12 @@ func (c *Client) WatchMemory(ctx context.Context, contents Contents) {
 		})
 		if len(harmful) == 0 && full.Load() {
 			const advice = "Redis uses all or nearly all of its maxmemory, and refuses writes at that limit. Raise it, or delete data"
-			return []serverrisk.Risk{{Setting: "maxmemory", Advice: advice}}, nil
+			return []driverreport.Risk{{Setting: "maxmemory", Advice: advice}}, nil
 		}
 		if len(harmful) == 0 {
 			return nil, err
 		}
-		return []serverrisk.Risk{{Setting: "maxmemory-policy", Advice: fmt.Sprintf(
+		return []driverreport.Risk{{Setting: "maxmemory-policy", Advice: fmt.Sprintf(
 			"Redis has the maxmemory-policy %.40s, so when its memory is full, it evicts %s. Set the policy to noeviction, and keep caches on another server",
 			slices.Min(harmful), contents.Name)}}, nil
 	})

@@ -22,7 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -35,7 +35,7 @@ type Client struct {
 
 	connections conns.Group
 	gates       *gates
-	risks       *serverrisk.Watcher
+	risks       *driverreport.RiskWatcher
 }
 
 // Close closes the connections.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 // A pooler in transaction mode accepts LISTEN, and drops the notifications that come between transactions. No query
@@ -40,12 +40,12 @@ func (d *store) noteProbe(ctx context.Context, arrived bool) {
 	d.risks.Refresh(ctx)
 }
 
-// checkPooler is a serverrisk.Check.
-func (d *store) checkPooler(context.Context) ([]serverrisk.Risk, error) {
+// checkPooler is a driverreport.RiskCheck.
+func (d *store) checkPooler(context.Context) ([]driverreport.Risk, error) {
 	if !d.dropsNotifications.Load() {
 		return nil, nil
 	}
 	const advice = "A pooler drops PostgreSQL's notifications, as PgBouncer does in transaction mode, so subscriptions to configuration miss changes. " +
 		"Connect to the server directly, or through a pooler in session mode"
-	return []serverrisk.Risk{{Setting: "pool_mode", Advice: advice}}, nil
+	return []driverreport.Risk{{Setting: "pool_mode", Advice: advice}}, nil
 }

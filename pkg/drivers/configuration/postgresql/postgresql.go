@@ -31,7 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/configuration"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/pgpool"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 type store struct {
@@ -45,7 +45,7 @@ type store struct {
 	wasWritable atomic.Bool
 	// dropsNotifications is the result of the last probe.
 	dropsNotifications atomic.Bool
-	risks              *serverrisk.Watcher
+	risks              *driverreport.RiskWatcher
 
 	mu        sync.Mutex
 	listeners map[string]*listener // by channel
@@ -79,7 +79,7 @@ func (d *store) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	if d.pool, err = pgpool.Open(ctx, d.log, s.Settings, m.Properties); err != nil {
 		return err
 	}
-	d.risks = serverrisk.Watch(ctx, d.checkPooler)
+	d.risks = driverreport.WatchRisks(ctx, d.checkPooler)
 	_, err = d.read(ctx, " LIMIT 0")
 	return err
 }

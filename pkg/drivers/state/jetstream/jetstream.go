@@ -24,7 +24,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/natsconn"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 type settings struct {
@@ -43,7 +43,7 @@ type store struct {
 	conn     *nats.Conn
 	bucket   jetstream.KeyValue
 	pager    driver.KeyPager
-	risks    *serverrisk.Watcher
+	risks    *driverreport.RiskWatcher
 	// requests has the *context.CancelCauseFunc of each running request as a key.
 	requests sync.Map
 }
@@ -83,7 +83,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 		return fmt.Errorf("the server has no bucket %s: create it with `nats kv add %[1]s`", s.settings.Bucket)
 	}
 	if err == nil {
-		s.risks = serverrisk.Watch(ctx, s.storageCheck(js))
+		s.risks = driverreport.WatchRisks(ctx, s.storageCheck(js))
 	}
 	return err
 }
@@ -187,8 +187,8 @@ func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 }
 
 // storageCheck looks the stream up anew, because the bucket's Status changes data that concurrent reads use.
-func (s *store) storageCheck(js jetstream.JetStream) serverrisk.Check {
-	return func(ctx context.Context) ([]serverrisk.Risk, error) {
+func (s *store) storageCheck(js jetstream.JetStream) driverreport.RiskCheck {
+	return func(ctx context.Context) ([]driverreport.Risk, error) {
 		stream, err := js.Stream(ctx, "KV_"+s.settings.Bucket)
 		if err != nil {
 			return nil, err
@@ -197,6 +197,6 @@ func (s *store) storageCheck(js jetstream.JetStream) serverrisk.Check {
 			return nil, nil
 		}
 		const advice = "The bucket is in the memory of one NATS server, so a restart loses all values. Use a bucket with the storage file"
-		return []serverrisk.Risk{{Setting: "storage", Advice: advice}}, nil
+		return []driverreport.Risk{{Setting: "storage", Advice: advice}}, nil
 	}
 }

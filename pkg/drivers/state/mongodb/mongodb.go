@@ -29,7 +29,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -53,7 +53,7 @@ type store struct {
 	transaction *options.TransactionOptions
 	listTimeout time.Duration
 	poolSize    int // 0 means unlimited
-	risks       *serverrisk.Watcher
+	risks       *driverreport.RiskWatcher
 }
 
 // New returns a store. Call Init before other methods.
@@ -159,7 +159,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := s.createExpiryIndex(ctx); err != nil {
 		return fmt.Errorf("create the index for expiry: %w", err)
 	}
-	s.risks = serverrisk.Watch(ctx, s.checkExpiry)
+	s.risks = driverreport.WatchRisks(ctx, s.checkExpiry)
 	return nil
 }
 
@@ -199,8 +199,8 @@ func (s *store) Close() error {
 	return s.client.Disconnect(ctx)
 }
 
-// checkExpiry is a serverrisk.Check.
-func (s *store) checkExpiry(ctx context.Context) ([]serverrisk.Risk, error) {
+// checkExpiry is a driverreport.RiskCheck.
+func (s *store) checkExpiry(ctx context.Context) ([]driverreport.Risk, error) {
 	const setting = "ttlMonitorEnabled"
 	response, err := s.client.Database("admin").RunCommand(ctx, bson.D{{Key: "getParameter", Value: 1}, {Key: setting, Value: 1}}).Raw()
 	if err != nil {
@@ -210,5 +210,5 @@ func (s *store) checkExpiry(ctx context.Context) ([]serverrisk.Risk, error) {
 		return nil, nil
 	}
 	const advice = "MongoDB has ttlMonitorEnabled false, so expired values stay in the collection, although reads skip them. Set it to true"
-	return []serverrisk.Risk{{Setting: setting, Advice: advice}}, nil
+	return []driverreport.Risk{{Setting: setting, Advice: advice}}, nil
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/client/conns"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlstate"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -46,7 +46,7 @@ type Store struct {
 	timeout   time.Duration
 	maxPacket int // the server's max_allowed_packet at the start, in bytes
 	cleaner   *sqlstate.Cleaner
-	risks     *serverrisk.Watcher
+	risks     *driverreport.RiskWatcher
 }
 
 type settings struct {
@@ -85,7 +85,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	if err := s.distinguishKeys(ctx); err != nil {
 		s.log.Warnf("table %s may treat keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.name, err)
 	}
-	s.risks = serverrisk.Watch(ctx, s.checkDurability)
+	s.risks = driverreport.WatchRisks(ctx, s.checkDurability)
 	interval, _ := md.GetProperty("cleanupInterval")
 	s.cleaner = sqlstate.StartCleaner(ctx, s.log, s.cleanupTable(quote(notes)), sqlstate.CleanupInterval(interval, given.CleanupInterval))
 	return nil

@@ -31,7 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
 // Store is a Redis state store.
@@ -91,7 +91,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	isCache := settings.TTLInSeconds != nil && *settings.TTLInSeconds > 0
 	switch {
-	case serverrisk.ForActors(md.Properties):
+	case driverreport.ForActors(md.Properties):
 		client.WatchMemory(ctx, redisclient.Contents{Name: "the state of actors and running workflows"})
 	case !isCache:
 		client.WatchMemory(ctx, redisclient.Contents{Name: "saved values"})

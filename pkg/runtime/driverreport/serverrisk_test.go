@@ -1,4 +1,4 @@
-package serverrisk_test
+package driverreport_test
 
 import (
 	"context"
@@ -11,21 +11,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 func TestASymptomFollowsTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var (
-			list  serverrisk.List
+			list  driverreport.Risks
 			log   lockedbuffer.Buffer
 			reads int
 			hangs bool
 		)
-		harmful := []serverrisk.Risk{{Setting: "fsync", Advice: "Turn it on"}}
+		harmful := []driverreport.Risk{{Setting: "fsync", Advice: "Turn it on"}}
 		risks := harmful
-		w := serverrisk.Watch(list.Attach(t.Context(), "orders", slog.New(slog.NewTextHandler(&log, nil))), func(ctx context.Context) ([]serverrisk.Risk, error) {
+		w := driverreport.WatchRisks(list.Attach(t.Context(), "orders", slog.New(slog.NewTextHandler(&log, nil))), func(ctx context.Context) ([]driverreport.Risk, error) {
 			reads++
 			if hangs {
 				<-ctx.Done()

@@ -1,10 +1,4 @@
-// Package serverrisk lets a driver tell the sidecar of its server's settings that can lose data or silence a feature.
-// Each is logged once, and is a symptom until it is changed. The driver reaches the sidecar through the context with
-// which it is opened.
-//
-// A server is asked when its component opens, and for a report of symptoms. No timer does so, because it would keep a
-// serverless database from pausing.
-package serverrisk
+package driverreport
 
 import (
 	"context"
@@ -18,6 +12,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
+
+// This file lets a driver tell the sidecar of its server's settings that can lose data or silence a feature.
+// Each is logged once, and is a symptom until it is changed. The driver reaches the sidecar through the context with
+// which it is opened.
+//
+// A server is asked when its component opens, and for a report of symptoms. No timer does so, because it would keep a
+// serverless database from pausing.
 
 const (
 	// reuseFor is how long later reports use what a report has read.
@@ -34,36 +35,36 @@ type Risk struct {
 	Advice string
 }
 
-// Check reads a server's settings. It must return when ctx ends. After an error its last result stands, and nothing is
+// RiskCheck reads a server's settings. It must return when ctx ends. After an error its last result stands, and nothing is
 // logged, because many services do not show their settings.
-type Check func(ctx context.Context) ([]Risk, error)
+type RiskCheck func(ctx context.Context) ([]Risk, error)
 
-// List has the checks of a sidecar's components. The zero value is empty. It is safe for concurrent use.
-type List struct {
+// Risks has the checks of a sidecar's components. The zero value is empty. It is safe for concurrent use.
+type Risks struct {
 	watchers sync.Map // the keys are *Watcher
 }
 
 type ownerKey struct{}
 
 type owner struct {
-	list      *List
+	list      *Risks
 	component string
 	log       *slog.Logger
 }
 
 // Attach returns the context for opening a component.
-func (l *List) Attach(ctx context.Context, component string, log *slog.Logger) context.Context {
+func (l *Risks) Attach(ctx context.Context, component string, log *slog.Logger) context.Context {
 	return context.WithValue(ctx, ownerKey{}, owner{l, component, log})
 }
 
 // Symptoms is a source of symptoms. It asks all servers at the same time.
-func (l *List) Symptoms(ctx context.Context) (found []symptom.Symptom) {
+func (l *Risks) Symptoms(ctx context.Context) (found []symptom.Symptom) {
 	var (
 		mu     sync.Mutex
 		checks sync.WaitGroup
 	)
 	for key := range l.watchers.Range {
-		w := key.(*Watcher)
+		w := key.(*RiskWatcher)
 		checks.Go(func() {
 			risks := w.current(ctx)
 			mu.Lock()
@@ -77,30 +78,30 @@ func (l *List) Symptoms(ctx context.Context) (found []symptom.Symptom) {
 	return found
 }
 
-// Watcher has the results of one check. It is safe for concurrent use, and a nil Watcher does nothing.
-type Watcher struct {
+// RiskWatcher has the results of one check. It is safe for concurrent use, and a nil RiskWatcher does nothing.
+type RiskWatcher struct {
 	owner
-	check Check
+	check RiskCheck
 
 	mu       sync.Mutex // is held during a check
 	risks    []Risk
 	reported time.Time
 }
 
-// Watch runs a check, and keeps it for reports until Stop. It returns nil without a check unless ctx is from Attach.
-func Watch(ctx context.Context, check Check) *Watcher {
+// WatchRisks runs a check, and keeps it for reports until Stop. It returns nil without a check unless ctx is from Attach.
+func WatchRisks(ctx context.Context, check RiskCheck) *RiskWatcher {
 	o, ok := ctx.Value(ownerKey{}).(owner)
 	if !ok {
 		return nil
 	}
-	w := &Watcher{owner: o, check: check}
+	w := &RiskWatcher{owner: o, check: check}
 	w.Refresh(ctx)
 	o.list.watchers.Store(w, nil)
 	return w
 }
 
 // Refresh runs the check at once.
-func (w *Watcher) Refresh(ctx context.Context) {
+func (w *RiskWatcher) Refresh(ctx context.Context) {
 	if w == nil {
 		return
 	}
@@ -110,13 +111,13 @@ func (w *Watcher) Refresh(ctx context.Context) {
 }
 
 // Stop removes the symptoms. It does not wait for a running check.
-func (w *Watcher) Stop() {
+func (w *RiskWatcher) Stop() {
 	if w != nil {
 		w.list.watchers.Delete(w)
 	}
 }
 
-func (w *Watcher) current(ctx context.Context) []Risk {
+func (w *RiskWatcher) current(ctx context.Context) []Risk {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.reported) >= reuseFor {
@@ -127,7 +128,7 @@ func (w *Watcher) current(ctx context.Context) []Risk {
 }
 
 // read leaves at least half of the remaining time to its caller, who holds the mutex.
-func (w *Watcher) read(ctx context.Context) {
+func (w *RiskWatcher) read(ctx context.Context) {
 	timeout := checkTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)

@@ -1,4 +1,4 @@
-package serverrisk_test
+package driverreport_test
 
 import (
 	"context"
@@ -38,7 +38,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/state/postgresql"
 	redisstate "github.com/hyperdapr/dapr/pkg/drivers/state/redis"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/runtime/driverreport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/natstest"
@@ -64,7 +64,7 @@ func (open opener) risks(t *testing.T, pairs ...string) (names []string) {
 	for pair := range slices.Chunk(pairs, 2) {
 		properties[pair[0]] = pair[1]
 	}
-	var list serverrisk.List
+	var list driverreport.Risks
 	driver, err := open(list.Attach(t.Context(), "component", telemetry.Discard()), metadata.Base{Properties: properties})
 	require.NoError(t, err)
 	for _, s := range list.Symptoms(t.Context()) {
@@ -154,9 +154,9 @@ func TestPostgreSQL(t *testing.T) {
 }
 
 // subscribe returns when a subscription to configuration is active.
-func subscribe(t *testing.T, url string) (list *serverrisk.List, changes *atomic.Int32) {
+func subscribe(t *testing.T, url string) (list *driverreport.Risks, changes *atomic.Int32) {
 	t.Helper()
-	list, changes = new(serverrisk.List), new(atomic.Int32)
+	list, changes = new(driverreport.Risks), new(atomic.Int32)
 	d := pgconfiguration.New(quiet)
 	base := metadata.Base{Properties: map[string]string{"connectionString": url, "table": "items", "notifyChannel": "items", "queryExecMode": "exec"}}
 	require.NoError(t, d.Init(list.Attach(t.Context(), "settings", telemetry.Discard()), contribconfiguration.Metadata{Base: base}))
