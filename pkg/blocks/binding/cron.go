@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binding/cronjob"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/text/schedule/cronzone"
 )
 
@@ -80,7 +80,7 @@ func (c wallCron) Read(ctx context.Context, handler contrib.Handler) error {
 // fireCron makes one attempt, because a timer cannot deliver an event again.
 func fireCron(ctx context.Context, handler contrib.Handler, now time.Time) {
 	if _, err := handler(ctx, cronEvent(now)); err != nil {
-		eventdrop.Report(ctx, err)
+		events.ReportDrop(ctx, err)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -26,10 +26,10 @@ func newDropCounter(m *telemetry.Metrics) *prometheus.CounterVec {
 
 // reportingDrops returns the context for a driver's Read, through which it reports the events that it gives up.
 func (b *Block) reportingDrops(ctx context.Context, name string, in *binding) context.Context {
-	return eventdrop.WithReporter(ctx, func(cause error) {
-		reason := string(cmp.Or(eventdrop.ReasonOf(cause), eventdrop.RetriesExhausted))
+	return events.WithDropReporter(ctx, func(cause error) {
+		reason := string(cmp.Or(events.DropReasonOf(cause), events.RetriesExhausted))
 		cause = in.spec.HideSecrets(cause)
-		b.dropped.WithLabelValues(name, b.o.Namespace, reason).Add(float64(eventdrop.CountOf(cause)))
+		b.dropped.WithLabelValues(name, b.o.Namespace, reason).Add(float64(events.DropCountOf(cause)))
 		level := slog.LevelWarn
 		if in.spec.Type == cronType { // A timer skips the ticks that fall into a restart of the app.
 			level = errclass.LevelOfAttempt(cause)

@@ -300,9 +300,9 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	app.RemoveHopByHop(header)
 	header.Set("Content-Type", contentType(event.Data, event.ContentType, event.Metadata))
 	link.WriteHeader(header)
-	if omitted := events.Complete(header, event.Metadata); omitted != nil {
+	if omitted := events.CompleteMetadata(header, event.Metadata); omitted != nil {
 		b.omittedLog.Do(func() {
-			b.log.Warn(events.Omitted, "route", route, "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
+			b.log.Warn(events.OmittedMetadata, "route", route, "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
 		})
 	}
 	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, app.RouteRequest(http.MethodPost, route, header, event.Data))

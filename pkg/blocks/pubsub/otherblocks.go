@@ -50,7 +50,7 @@ func (b *Block) SendInternal(ctx context.Context, pubsub, topic string, data []b
 }
 
 // ReceiveInternal calls handle with the messages that SendInternal sends, until ctx ends. Each message arrives at one
-// sidecar of the app. If handle returns an error, the message arrives again, unless the error has an eventdrop.Reason.
+// sidecar of the app. If handle returns an error, the message arrives again, unless the error has an events.DropReason.
 func (b *Block) ReceiveInternal(ctx context.Context, pubsub, topic string, handle func(context.Context, []byte) error) {
 	s := &subscription.Subscription{SubscriptionSpec: resource.SubscriptionSpec{PubsubName: pubsub, Topic: topic}, RouteTable: []subscription.Route{{Path: "/"}}, Internal: true}
 	b.brokers.Follow(ctx, func(receiving context.Context, name string, br *broker.Broker) {

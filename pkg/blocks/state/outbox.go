@@ -26,7 +26,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -54,7 +53,7 @@ type Broker interface {
 	// SendInternal sends a message to the sidecars of this app. One of them gets it.
 	SendInternal(ctx context.Context, pubsub, topic string, data []byte) error
 	// ReceiveInternal calls handle with these messages until ctx ends. A message arrives again
-	// if handle returns an error, unless that has an eventdrop.Reason: then the broker reports the message as dropped.
+	// if handle returns an error, unless that has an events.DropReason: then the broker reports the message as dropped.
 	ReceiveInternal(ctx context.Context, pubsub, topic string, handle func(context.Context, []byte) error)
 }
 
@@ -304,14 +303,14 @@ func (b *Block) deliver(ctx context.Context, data []byte) error {
 		return errForDapr
 	}
 	if err != nil || uuid.Validate(a.ID) != nil {
-		return eventdrop.New(eventdrop.Foreign, "a message in the internal topic of an outbox is ignored, because no sidecar has sent it")
+		return events.Drop(events.Foreign, "a message in the internal topic of an outbox is ignored, because no sidecar has sent it")
 	}
 	result, err := b.result(ctx, &a)
 	if err != nil {
 		return err
 	}
 	if result == "" {
-		return eventdrop.New(eventdrop.Foreign, fmt.Sprintf("the events of a transaction of %.200s are dropped, because no sidecar with its database has taken them", a.Store))
+		return events.Drop(events.Foreign, fmt.Sprintf("the events of a transaction of %.200s are dropped, because no sidecar with its database has taken them", a.Store))
 	}
 	if result != store.MarkerSaved {
 		b.log.Debug("the events of a failed transaction are dropped", "component", a.Store, "id", a.ID)

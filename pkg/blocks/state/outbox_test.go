@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -94,7 +94,7 @@ func TestOutboxLeavesMessagesToDapr(t *testing.T) {
 	l.internal <- []byte(`{"id":"outbox-3f2b8c1e-5d0a-4a6e-9a43-0c6a3f1f8f11","specversion":"1.0","data":"1"}`)
 	require.ErrorContains(t, <-l.handled, "for a sidecar of Dapr")
 	l.internal <- []byte(`{"id":"app||k"}`)
-	require.Equal(t, eventdrop.Foreign, eventdrop.ReasonOf(<-l.handled), "a strange message does not come again")
+	require.Equal(t, events.Foreign, events.DropReasonOf(<-l.handled), "a strange message does not come again")
 }
 
 // The trace of the request goes on in the event, unless the app gives another one.

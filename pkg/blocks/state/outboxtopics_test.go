@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/state/sqlite"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
@@ -228,7 +228,7 @@ func TestOutboxInASharedTopic(t *testing.T) {
 			require.Equal(t, "a", broker.event(t)["data"])
 
 			old := fmt.Sprintf(`{"id":%q,"time":%q,"store":"s","database":"gone","events":[{}]}`, anID, time.Now().Add(-2*time.Hour).Format(time.RFC3339))
-			require.Equal(t, eventdrop.Foreign, eventdrop.ReasonOf(other.deliver(t, topic, []byte(old))), "a message for a database that is gone does not come for ever")
+			require.Equal(t, events.Foreign, events.DropReasonOf(other.deliver(t, topic, []byte(old))), "a message for a database that is gone does not come for ever")
 			require.Empty(t, broker.published)
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
@@ -146,7 +146,7 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 		return cause
 	})
 	switch code := status.Code(cause); {
-	case err == nil, errors.Is(err, eventtarget.ErrOverlap), errors.Is(err, eventtarget.ErrBacklog), eventdrop.ReasonOf(err) != "":
+	case err == nil, errors.Is(err, eventtarget.ErrOverlap), errors.Is(err, eventtarget.ErrBacklog), events.DropReasonOf(err) != "":
 		return err
 	case admission.IsBusy(cause):
 		return cause

@@ -34,7 +34,7 @@ func TestManyEntriesAreNotRepeatedBeyondTheLimitOfServers(t *testing.T) {
 	require.Empty(t, AddPrefixed(h, metadata, app.HTTP))
 	require.Len(t, h, maxCount)
 	for name, value := range metadata {
-		require.Equal(t, value, h.Get(Prefix+name))
+		require.Equal(t, value, h.Get(MetadataPrefix+name))
 	}
 }
 
@@ -54,9 +54,9 @@ func FuzzMetadata(f *testing.F) {
 	f.Add("Host", "other", "a", "\t")
 	f.Fuzz(func(t *testing.T, name1, value1, name2, value2 string) {
 		metadata := map[string]string{name1: value1, name2: value2}
-		if packed, err := Pack(metadata); err == nil {
+		if packed, err := PackMetadata(metadata); err == nil {
 			require.True(t, isPrintableASCII(packed))
-			require.Equal(t, metadata, Unpack(packed))
+			require.Equal(t, metadata, UnpackMetadata(packed))
 		}
 		check := func(prefix string, h http.Header, omitted []string) {
 			require.Nil(t, h["Host"])
@@ -75,9 +75,9 @@ func FuzzMetadata(f *testing.F) {
 		}
 		for _, protocol := range []app.Protocol{app.HTTP, app.GRPC} {
 			h := make(http.Header)
-			check(Prefix, h, AddPrefixed(h, metadata, protocol))
+			check(MetadataPrefix, h, AddPrefixed(h, metadata, protocol))
 		}
 		h := make(http.Header)
-		check("", h, Complete(h, metadata))
+		check("", h, CompleteMetadata(h, metadata))
 	})
 }

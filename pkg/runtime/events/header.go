@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// Prefix begins the name of a header that has metadata of an event.
-	Prefix = "metadata."
+	// MetadataPrefix begins the name of a header that has metadata of an event.
+	MetadataPrefix = "metadata."
 	// encodedHeader has the entries that no header of their own can carry, encoded like a URL's query. It has the
 	// prefix, because the SDK for Go hides other headers.
-	encodedHeader = Prefix + "dapr-encoded"
+	encodedHeader = MetadataPrefix + "dapr-encoded"
 	// maxHeaders is the size, in bytes, up to which metadata is repeated without the prefix, or encoded. Many servers
 	// refuse more than 8 KiB of headers, and would never get the event.
 	maxHeaders = 7 << 10
@@ -31,18 +31,18 @@ const (
 	headerOverhead = 32
 )
 
-// Omitted is the warning for the names that AddPrefixed and Complete return.
-const Omitted = "an event reaches the app without some of its metadata, which is too large for headers: put large values into the event's data"
+// OmittedMetadata is the warning for the names that AddPrefixed and CompleteMetadata return.
+const OmittedMetadata = "an event reaches the app without some of its metadata, which is too large for headers: put large values into the event's data"
 
-// AddPrefixed adds metadata to the header of a call, with Prefix and also without: the SDK for Go reads the first form, and
+// AddPrefixed adds metadata to the header of a call, with MetadataPrefix and also without: the SDK for Go reads the first form, and
 // the others the second. It replaces no header. It returns the names of the entries for which there is no room.
 func AddPrefixed(h http.Header, metadata map[string]string, protocol app.Protocol) (omitted []string) {
-	w := writer{header: h, prefix: Prefix, isHTTP: protocol.IsHTTP(), room: maxHeaders}
+	w := writer{header: h, prefix: MetadataPrefix, isHTTP: protocol.IsHTTP(), room: maxHeaders}
 	return w.write(metadata)
 }
 
-// Complete is AddPrefixed for the header of an HTTP call that has entries under their own names. It adds the missing ones.
-func Complete(h http.Header, metadata map[string]string) (omitted []string) {
+// CompleteMetadata is AddPrefixed for the header of an HTTP call that has entries under their own names. It adds the missing ones.
+func CompleteMetadata(h http.Header, metadata map[string]string) (omitted []string) {
 	h.Del(encodedHeader)
 	w := writer{header: h, isHTTP: true, room: maxHeaders}
 	for name := range h {

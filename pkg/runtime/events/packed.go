@@ -17,9 +17,9 @@ const (
 	maxPacked = 16 << 10
 )
 
-// Pack returns the value of PackedHeader, which is encoded like a URL's query. It leaves out the entries that the driver
+// PackMetadata returns the value of PackedHeader, which is encoded like a URL's query. It leaves out the entries that the driver
 // carries in another way. The value is empty if no entry remains, and after an error, which states the size limit.
-func Pack(metadata map[string]string, except ...string) (string, error) {
+func PackMetadata(metadata map[string]string, except ...string) (string, error) {
 	values := make(url.Values, len(metadata))
 	for name, value := range metadata {
 		if !slices.Contains(except, name) {
@@ -33,9 +33,9 @@ func Pack(metadata map[string]string, except ...string) (string, error) {
 	return packed, nil
 }
 
-// Unpack returns the metadata in a value of PackedHeader. The result is never nil. Invalid entries, which no sidecar
+// UnpackMetadata returns the metadata in a value of PackedHeader. The result is never nil. Invalid entries, which no sidecar
 // writes, are left out.
-func Unpack(packed string) map[string]string {
+func UnpackMetadata(packed string) map[string]string {
 	values, _ := url.ParseQuery(packed)
 	metadata := make(map[string]string, len(values))
 	for name := range values {

@@ -7,7 +7,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"go.opentelemetry.io/otel/attribute"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -42,14 +42,14 @@ func withoutRetries(t outbound.Target) *outbound.Target {
 // deadLetterPublisher is implemented by drivers that can tell whether the broker will ever accept a message.
 type deadLetterPublisher interface {
 	// PublishDeadLetter is called in place of Publish for a dead letter. If the broker refuses the message for its size
-	// or content, the error has the reason eventdrop.DeadLetterRefused, and the sidecar drops the event. The sidecar
+	// or content, the error has the reason events.DeadLetterRefused, and the sidecar drops the event. The sidecar
 	// retries after any other error, such as a missing topic or permission, which an operator can repair.
 	PublishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error
 }
 
 // IsRefusedDeadLetter reports whether an error of SendDeadLetter means that the broker will never accept the message.
 func IsRefusedDeadLetter(err error) bool {
-	return eventdrop.ReasonOf(err) == eventdrop.DeadLetterRefused
+	return events.DropReasonOf(err) == events.DeadLetterRefused
 }
 
 // SendDeadLetter publishes a failed event to a dead-letter topic, under the component's resiliency policies. It does

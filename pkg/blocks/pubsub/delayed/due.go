@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -48,7 +48,7 @@ func (p *Publisher) fire(ctx, working context.Context, firing *schedulerv1.Watch
 	// this app's topic scopes. The sidecar must check, because Dapr's scheduler and older versions of our scheduler
 	// accept such events.
 	if by := firing.GetMetadata().GetAppId(); by != "" && by != p.o.AppID {
-		cause := eventdrop.New(eventdrop.Foreign, "a delayed event that another app has stored for this one is ignored: it comes from "+by)
+		cause := events.Drop(events.Foreign, "a delayed event that another app has stored for this one is ignored: it comes from "+by)
 		p.o.Report.Drop(ctx, name, firing.GetName(), envelope.Trace{}, cause, "")
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
@@ -69,7 +69,7 @@ type event struct {
 // slowResponse is how long the app may take to respond before the sidecar logs a warning.
 const slowResponse = 30 * time.Second
 
-var errExpired = eventdrop.New(eventdrop.Expired, "the event has expired")
+var errExpired = events.Drop(events.Expired, "the event has expired")
 
 // process delivers the event, and then acknowledges the event or leaves it for the broker to redeliver. ctx ends with
 // the subscription.
@@ -110,7 +110,7 @@ func (e *event) process(ctx context.Context) {
 func (e *event) deliver(ctx, eventCtx context.Context) outcome {
 	c := e.consumer
 	if e.Topic != c.topic && !c.broker.Scopes.MayReceive(e.Topic, c.broker.Matches) {
-		return outcome{action: drop, cause: eventdrop.New(eventdrop.ProtectedTopic, "its topic "+e.Topic+" is one of the protectedTopics")}
+		return outcome{action: drop, cause: events.Drop(events.ProtectedTopic, "its topic "+e.Topic+" is one of the protectedTopics")}
 	}
 	if e.delivery.Failures == 0 {
 		c.manager.o.Tap.Received(broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, e.CloudEvent)

@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -151,7 +151,7 @@ func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 	defer removeConsumer()
 	stopTracking := c.startTracking()
 	defer stopTracking()
-	ctx = eventdrop.WithReporter(ctx, func(cause error) {
+	ctx = events.WithDropReporter(ctx, func(cause error) {
 		c.report.Drop(context.Background(), broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, "", envelope.Trace{}, c.broker.Secrets.Err(cause), "")
 	})
 	status, removeStatus := c.manager.statuses.Add(c.broker.Name, c.topic, c.broker.Secrets)

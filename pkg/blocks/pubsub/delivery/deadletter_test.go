@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -37,7 +37,7 @@ type refusing struct{ *recordingDriver }
 
 func (r refusing) PublishDeadLetter(_ context.Context, req *contrib.PublishRequest) error {
 	r.published = append(r.published, req)
-	return eventdrop.New(eventdrop.DeadLetterRefused, "too long")
+	return events.Drop(events.DeadLetterRefused, "too long")
 }
 
 func TestARefusedDeadLetterIsDropped(t *testing.T) {
@@ -49,7 +49,7 @@ func TestARefusedDeadLetterIsDropped(t *testing.T) {
 		defer cancel()
 		require.True(t, handle(ctx, t, l.rejectingConsumer(t), `{"specversion":"1.0","id":"e7"}`))
 		require.Len(t, l.driver.published, 1, "the declared policy has repeated it")
-		require.Equal(t, 1, l.drops(eventdrop.DeadLetterRefused))
+		require.Equal(t, 1, l.drops(events.DeadLetterRefused))
 		require.Zero(t, testutil.CollectAndCount(l.o.Report.Metrics.DeadLetters))
 		require.Regexp(t, "warn.*event dropped.*dead does not accept the event: too long.*e7.*dead_letter_refused", l.log.String())
 		require.NotContains(t, l.log.String(), "moved")

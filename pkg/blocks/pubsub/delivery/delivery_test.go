@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -87,7 +87,7 @@ func newLedger(t *testing.T, o Options, metadata map[string]string) *ledger {
 	return l
 }
 
-func (l *ledger) drops(reason eventdrop.Reason) int {
+func (l *ledger) drops(reason events.DropReason) int {
 	return int(testutil.ToFloat64(l.o.Report.Metrics.Dropped.WithLabelValues("pubsub", "", string(reason), "t")))
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // offer passes an event that has failed some times to the consumer, as a broker that can redeliver it. It returns what
@@ -95,7 +95,7 @@ func TestOthersPassAFirstEventThatTheAppDropsWith404(t *testing.T) {
 		require.Equal(t, "postponed", offer(t, c, unwanted, 0))
 		require.Equal(t, "acknowledged", offer(t, c, wanted, 0))
 		require.Equal(t, "acknowledged", offer(t, c, unwanted, 1))
-		require.Equal(t, 1, l.drops(eventdrop.RouteNotFound))
+		require.Equal(t, 1, l.drops(events.RouteNotFound))
 
 		channel.NoteRestart()
 		require.Equal(t, "postponed", offer(t, c, unwanted, 0), "the new process may be an older version")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -120,7 +120,7 @@ func (m *Metrics) DeadLetter(component, topic string) {
 	m.DeadLetters.WithLabelValues(component, m.namespace, m.deadLetterTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Inc()
 }
 
-func (m *Metrics) drop(component, topic string, reason eventdrop.Reason, events int64) {
+func (m *Metrics) drop(component, topic string, reason events.DropReason, events int64) {
 	m.Dropped.WithLabelValues(component, m.namespace, string(reason), m.droppedTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Add(float64(events))
 }
 

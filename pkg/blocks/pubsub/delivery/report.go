@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
@@ -37,16 +37,16 @@ func NewReporter(log *slog.Logger, m *Metrics, tracer *tracing.Tracer, symptoms 
 }
 
 // Drop reports a dropped event in the log, the trace, the metrics and the diagnostics. If cause carries no
-// eventdrop.Reason, Drop takes it for the error of the last delivery, and reports that the retries were exhausted. response
+// events.DropReason, Drop takes it for the error of the last delivery, and reports that the retries were exhausted. response
 // is the start of the app's response, or "".
 func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, parent envelope.Trace, cause error, response string) {
 	message := "event dropped"
-	reason := eventdrop.ReasonOf(cause)
+	reason := events.DropReasonOf(cause)
 	if reason == "" {
 		message = "event dropped after all declared retries"
-		reason = eventdrop.RetriesExhausted
+		reason = events.RetriesExhausted
 	}
-	r.Metrics.drop(name.PubSub, name.Topic, reason, eventdrop.CountOf(cause))
+	r.Metrics.drop(name.PubSub, name.Topic, reason, events.DropCountOf(cause))
 	attributes := []any{"component", name.PubSub, "topic", name.Topic, "id", id, "reason", string(reason), "error", cause}
 	explained := cause
 	if response != "" {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -22,10 +22,10 @@ import (
 
 var (
 	// errDropped means that the app does not want the event, now or later.
-	errDropped = eventdrop.New(eventdrop.AppDropped, "the app drops the event")
+	errDropped = events.Drop(events.AppDropped, "the app drops the event")
 	// errRouteNotFound means that an HTTP app has responded with 404 on a route that it is known to have, which has the
 	// same effect as the status DROP.
-	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
+	errRouteNotFound = events.Drop(events.RouteNotFound, "the app drops the event")
 	// errNotAllowed stands for 405, with which a server that serves GET on every path refuses an unknown POST.
 	errNotAllowed = errors.New("405")
 	// errRetry means that the app wants the event again.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -80,7 +80,7 @@ const (
 // dead letter. Without a dead-letter topic, the retries go on with the default backoff, unless the driver can reject
 // the event or the broker stores no events.
 func decide(f failure) (next action, declared bool) {
-	unwanted := eventdrop.ReasonOf(f.err) != ""
+	unwanted := events.DropReasonOf(f.err) != ""
 	switch {
 	case AppUnavailable(f.err), f.excused:
 		return waitForApp, false

@@ -119,7 +119,7 @@ func (a *appCaller) header(s *subscription.Subscription, e *envelope.CloudEvent)
 	h, omitted := e.Header(s.PubsubName, s.Raw, a.app.Protocol())
 	if omitted != nil {
 		a.omittedLog.Do(func() {
-			a.log.Warn(events.Omitted, "component", s.PubsubName, "topic", e.Topic, "id", e.ID(), "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
+			a.log.Warn(events.OmittedMetadata, "component", s.PubsubName, "topic", e.Topic, "id", e.ID(), "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
 		})
 	}
 	return h

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -34,7 +34,7 @@ func awaitsRelease(err error) bool { return errors.Is(err, errNoHandler) || unus
 // concernsOnlyTheEvent reports whether an error is specific to one event, or to its actor or workflow instance. Such an
 // error must not open the circuit breaker, which would stop all other events too.
 func concernsOnlyTheEvent(err error) bool {
-	return eventdrop.ReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBlocked) ||
+	return events.DropReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBlocked) ||
 		errors.Is(err, eventtarget.ErrInstance) || awaitsRelease(err)
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing/spantest"
 )
@@ -80,22 +80,22 @@ func TestEveryAcknowledgedEventIsAccountedFor(t *testing.T) {
 	channel := droppingApp(t)
 	for name, tt := range map[string]struct {
 		fields       string
-		reason       eventdrop.Reason
+		reason       events.DropReason
 		bulk         bool
 		noDeadLetter bool
 	}{
 		"handled":              {fields: `"type":"ok"`},
 		"raised":               {fields: `"type":"raise","subject":"a"`},
-		"dropped":              {fields: `"type":"drop"`, reason: eventdrop.AppDropped},
-		"dropped in a batch":   {fields: `"type":"drop"`, reason: eventdrop.AppDropped, bulk: true},
-		"404":                  {fields: `"type":"missing"`, reason: eventdrop.RouteNotFound},
-		"404 for a batch":      {fields: `"type":"missing"`, reason: eventdrop.RouteNotFound, bulk: true},
-		"unmatched":            {fields: `"type":"other"`, reason: eventdrop.NoRoute},
-		"unmatched in a batch": {fields: `"type":"other"`, reason: eventdrop.NoRoute, bulk: true},
-		"expired":              {fields: `"type":"ok","expiration":"2001-01-01T00:00:00Z"`, reason: eventdrop.Expired},
-		"raised too late":      {fields: `"type":"raise","subject":"ended"`, reason: eventdrop.WorkflowEnded},
-		"started too late":     {fields: `"type":"start","subject":"ended"`, reason: eventdrop.WorkflowEnded},
-		"started twice":        {fields: `"type":"start","subject":"running"`, reason: eventdrop.WorkflowRunning, noDeadLetter: true},
+		"dropped":              {fields: `"type":"drop"`, reason: events.AppDropped},
+		"dropped in a batch":   {fields: `"type":"drop"`, reason: events.AppDropped, bulk: true},
+		"404":                  {fields: `"type":"missing"`, reason: events.RouteNotFound},
+		"404 for a batch":      {fields: `"type":"missing"`, reason: events.RouteNotFound, bulk: true},
+		"unmatched":            {fields: `"type":"other"`, reason: events.NoRoute},
+		"unmatched in a batch": {fields: `"type":"other"`, reason: events.NoRoute, bulk: true},
+		"expired":              {fields: `"type":"ok","expiration":"2001-01-01T00:00:00Z"`, reason: events.Expired},
+		"raised too late":      {fields: `"type":"raise","subject":"ended"`, reason: events.WorkflowEnded},
+		"started too late":     {fields: `"type":"start","subject":"ended"`, reason: events.WorkflowEnded},
+		"started twice":        {fields: `"type":"start","subject":"running"`, reason: events.WorkflowRunning, noDeadLetter: true},
 	} {
 		for _, deadLetterTopic := range []string{"", "dead"} {
 			t.Run(name+" "+deadLetterTopic, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestEveryAcknowledgedEventIsAccountedFor(t *testing.T) {
 
 // Streams, gRPC apps, sessions and the outbox differ from an HTTP app only in their sender.
 func TestDropsOfOtherSenders(t *testing.T) {
-	for reason, err := range map[eventdrop.Reason]error{eventdrop.AppDropped: statusToError("DROP"), eventdrop.Foreign: eventdrop.New(eventdrop.Foreign, "not ours")} {
+	for reason, err := range map[events.DropReason]error{events.AppDropped: statusToError("DROP"), events.Foreign: events.Drop(events.Foreign, "not ours")} {
 		l := newLedger(t, Options{}, nil)
 		s := subscribed(t, resource.SubscriptionSpec{Routes: resource.Routes{Default: "/"}})
 		c := l.NewConsumer(l.broker, s, func(context.Context, *subscription.Subscription, string, Arrival) error { return err })
@@ -148,7 +148,7 @@ func TestDropsOfOtherSenders(t *testing.T) {
 }
 
 func TestDropsBehindAWildcard(t *testing.T) {
-	for topic, reason := range map[string]eventdrop.Reason{"secret": eventdrop.ProtectedTopic, "dead": eventdrop.NoRoute} {
+	for topic, reason := range map[string]events.DropReason{"secret": events.ProtectedTopic, "dead": events.NoRoute} {
 		l := newLedger(t, Options{}, map[string]string{"protectedTopics": "secret"})
 		l.broker.Matches = func(pattern, topic string) bool { return pattern == "t" || pattern == topic }
 		s := subscribed(t, resource.SubscriptionSpec{DeadLetterTopic: "dead", Routes: resource.Routes{Rules: []resource.Rule{{Match: "false", Path: "/"}}}})

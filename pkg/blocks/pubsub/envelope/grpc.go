@@ -28,7 +28,7 @@ func (e *CloudEvent) StreamedRequest(pubsub, path string) *runtimev1.TopicEventR
 		request.Extensions = &structpb.Struct{Fields: make(map[string]*structpb.Value)}
 	}
 	for name, value := range e.Metadata() { // invalid UTF-8 is replaced, because protobuf refuses it in strings
-		request.Extensions.Fields[events.Prefix+strings.ToValidUTF8(name, "\uFFFD")] = structpb.NewStringValue(strings.ToValidUTF8(value, "\uFFFD"))
+		request.Extensions.Fields[events.MetadataPrefix+strings.ToValidUTF8(name, "\uFFFD")] = structpb.NewStringValue(strings.ToValidUTF8(value, "\uFFFD"))
 	}
 	return request
 }

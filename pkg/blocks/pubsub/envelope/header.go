@@ -19,7 +19,7 @@ func (e *CloudEvent) BatchHeader(pubsub string) http.Header {
 	app.SetHeader(h, TraceStateKey, e.Trace.State)
 	if e.Wildcard != "" {
 		app.SetHeader(h, events.TopicKey, e.Topic)
-		app.SetHeader(h, events.Prefix+events.TopicKey, e.Topic)
+		app.SetHeader(h, events.MetadataPrefix+events.TopicKey, e.Topic)
 	}
 	return h
 }

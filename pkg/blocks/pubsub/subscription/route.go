@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
 
@@ -23,7 +23,7 @@ type Route struct {
 }
 
 // ErrNoRoute means that the event matches no rule and there is no default.
-var ErrNoRoute = eventdrop.New(eventdrop.NoRoute, "no rule matches the event, and the subscription has no default route")
+var ErrNoRoute = events.Drop(events.NoRoute, "no rule matches the event, and the subscription has no default route")
 
 // Route returns the first route that matches the event. failed is called for each rule that cannot be evaluated, and
 // that rule counts as false unless failed returns an error. A rule that times out is always an error, because a busy

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
 )
@@ -133,7 +133,7 @@ func (o *Observer) EventsPassed(workflow string, count int) {
 
 // EventDropped records a raised event that no turn gets, because the execution has ended.
 func (o *Observer) EventDropped(started *protos.HistoryEvent, name string) {
-	const reason = string(eventdrop.WorkflowEnded)
+	const reason = string(events.WorkflowEnded)
 	e := started.GetExecutionStarted()
 	if m := o.current(); m != nil {
 		m.droppedEvents.WithLabelValues(m.label(e.GetName()), reason).Inc()

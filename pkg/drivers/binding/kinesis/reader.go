@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/components-contrib/bindings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -246,7 +246,7 @@ func (r *reader) deliver(ctx context.Context, shard string, data []byte) error {
 			return ctx.Err()
 		case retries == r.settings.MaxRetries:
 			r.log.Errorf("dropping a record of %s, because backOffMaxRetries is used up: %v", shard, err)
-			eventdrop.Report(ctx, err)
+			events.ReportDrop(ctx, err)
 			return nil
 		}
 		r.blocked.Do(func() {

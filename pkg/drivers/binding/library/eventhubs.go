@@ -15,7 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // NewEventHubs returns the driver of bindings.azure.eventhubs. Unless its settings say otherwise, it
@@ -54,7 +54,7 @@ func (h *eventHubs) Read(ctx context.Context, handler bindings.Handler) error {
 		return h.InputOutputBinding.Read(ctx, func(eventCtx context.Context, event *bindings.ReadResponse) ([]byte, error) {
 			response, err := handler(eventCtx, event)
 			if err != nil {
-				eventdrop.Report(ctx, err)
+				events.ReportDrop(ctx, err)
 			}
 			return response, err
 		})
@@ -72,7 +72,7 @@ func (h *eventHubs) Read(ctx context.Context, handler bindings.Handler) error {
 			runtime.Goexit()
 		}
 		if err != nil {
-			eventdrop.Report(reading, err)
+			events.ReportDrop(reading, err)
 		}
 		return nil, err
 	})

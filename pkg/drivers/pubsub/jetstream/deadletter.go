@@ -8,14 +8,14 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // PublishDeadLetter is Publish with a final error for a message above the server's max_payload or the stream's max_msg_size.
 func (d *driver) PublishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error {
 	err := d.Publish(ctx, req)
 	if isTooLarge(err) {
-		return eventdrop.New(eventdrop.DeadLetterRefused, err.Error())
+		return events.Drop(events.DeadLetterRefused, err.Error())
 	}
 	return err
 }

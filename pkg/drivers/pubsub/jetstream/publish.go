@@ -88,7 +88,7 @@ func (d *driver) newOutgoing(ctx context.Context, topic string, data []byte, met
 var notPacked = append([]string{pubsub.OriginKey, events.TopicKey}, pubsub.ContextHeaders...)
 
 func pack(metadata map[string]string) (string, error) {
-	return events.Pack(metadata, notPacked...)
+	return events.PackMetadata(metadata, notPacked...)
 }
 
 // Publish returns when the server has the event.

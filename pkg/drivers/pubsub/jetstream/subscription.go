@@ -304,7 +304,7 @@ func (d *driver) warnIfGivenUp(limit int, topic string, number, deliveries uint6
 }
 
 func newMessage(subject string, data []byte, header nats.Header) *contrib.NewMessage {
-	message := &contrib.NewMessage{Topic: subject, Data: data, Metadata: events.Unpack(header.Get(events.PackedHeader))}
+	message := &contrib.NewMessage{Topic: subject, Data: data, Metadata: events.UnpackMetadata(header.Get(events.PackedHeader))}
 	message.Metadata[events.TopicKey] = subject
 	for _, name := range pubsub.ContextHeaders {
 		if value := header.Get(name); value != "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/components-contrib/pubsub"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -54,7 +54,7 @@ func (p *partition) skipRemoved(offset int64) {
 	if next == unknown || next >= offset {
 		return
 	}
-	eventdrop.Report(p.subscription.ctx, eventdrop.NewMany(eventdrop.Removed, offset-next, fmt.Sprintf(
+	events.ReportDrop(p.subscription.ctx, events.DropMany(events.Removed, offset-next, fmt.Sprintf(
 		"Kafka has removed %d events of %s before the app got them (offsets %d to %d): raise the topic's retention, or process its events sooner",
 		offset-next, p.id, next, offset-1)))
 	p.position.set(offset, unknown)
@@ -153,7 +153,7 @@ func (p *partition) retry(ctx context.Context, r *kgo.Record, err error) bool {
 		pause := pauses.NextBackOff()
 		if pause < 0 {
 			log.Errorf("message lost: %s: %v. To try again until the app has it, set consumeRetryEnabled to true and backOffMaxRetries to -1", where(r), err)
-			eventdrop.Report(p.subscription.ctx, err)
+			events.ReportDrop(p.subscription.ctx, err)
 			return true
 		}
 		if attempts == 1 {

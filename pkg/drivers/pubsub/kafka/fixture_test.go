@@ -24,7 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
@@ -210,9 +210,9 @@ func (c *component) subscribe(options values, handle func(ctx context.Context, d
 	c.t.Helper()
 	in := &inbox{t: c.t, events: make(chan *pubsub.NewMessage, 10_000)}
 	status, _ := in.statuses.Add("kafka", "", nil)
-	ctx, end := status.Begin(eventdrop.WithReporter(c.t.Context(), func(cause error) {
-		if eventdrop.ReasonOf(cause) == eventdrop.Removed {
-			in.removed.Add(eventdrop.CountOf(cause))
+	ctx, end := status.Begin(events.WithDropReporter(c.t.Context(), func(cause error) {
+		if events.DropReasonOf(cause) == events.Removed {
+			in.removed.Add(events.DropCountOf(cause))
 		} else {
 			in.dropped.Add(1)
 		}

@@ -24,7 +24,7 @@ import (
 
 	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // driver is what both drivers share. Only log is set before open has succeeded.
@@ -138,7 +138,7 @@ func (d *pubSub) PublishDeadLetter(ctx context.Context, req *pubsub.PublishReque
 		err = d.producer.send(ctx, []*kgo.Record{record})[0]
 	}
 	if refusesRecord(err) {
-		return eventdrop.New(eventdrop.DeadLetterRefused, fmt.Sprintf("%v (it remains at offset %s of partition %s)", err, req.Metadata[offsetKey], req.Metadata[partitionKey]))
+		return events.Drop(events.DeadLetterRefused, fmt.Sprintf("%v (it remains at offset %s of partition %s)", err, req.Metadata[offsetKey], req.Metadata[partitionKey]))
 	}
 	return pubsub.NewRetriableError(err)
 }

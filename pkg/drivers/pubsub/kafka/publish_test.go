@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 func headers(r *kgo.Record) values {
@@ -171,11 +171,11 @@ func TestDeadLetters(t *testing.T) {
 	require.Equal(t, values{"partitionNumber": "first"}, headers(records[2]))
 
 	err := publish(30_000, values{"__partition": "3", "__offset": "17"})
-	require.Equal(t, eventdrop.DeadLetterRefused, eventdrop.ReasonOf(err))
+	require.Equal(t, events.DeadLetterRefused, events.DropReasonOf(err))
 	require.ErrorContains(t, err, "offset 17 of partition 3")
 
 	s.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.TopicAuthorizationFailed, Count: -1})
 	err = publish(10_000, nil)
 	require.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
-	require.Empty(t, eventdrop.ReasonOf(err), "an operator can repair this")
+	require.Empty(t, events.DropReasonOf(err), "an operator can repair this")
 }

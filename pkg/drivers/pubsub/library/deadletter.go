@@ -11,7 +11,7 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // PublishDeadLetter is Publish with a final error for a message that is too large.
@@ -20,9 +20,9 @@ func (d *driver) PublishDeadLetter(ctx context.Context, req *contrib.PublishRequ
 	case err == nil:
 		return nil
 	case saysTooLarge(err):
-		return eventdrop.New(eventdrop.DeadLetterRefused, err.Error())
+		return events.Drop(events.DeadLetterRefused, err.Error())
 	case d.behaviour.MaxSize != nil && len(req.Data) > d.behaviour.MaxSize(): // SNS and Google have no code for it
-		return eventdrop.New(eventdrop.DeadLetterRefused, fmt.Sprintf("it has %d bytes, and the broker's limit is %d: %v", len(req.Data), d.behaviour.MaxSize(), err))
+		return events.Drop(events.DeadLetterRefused, fmt.Sprintf("it has %d bytes, and the broker's limit is %d: %v", len(req.Data), d.behaviour.MaxSize(), err))
 	default:
 		return err
 	}

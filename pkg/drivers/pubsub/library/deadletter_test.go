@@ -12,7 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // failing wraps its error as the library's drivers do.
@@ -42,6 +42,6 @@ func TestOnlyTheSizeOfADeadLetterIsFinal(t *testing.T) {
 		d := &driver{PubSub: failing{err: tt.err}, behaviour: tt.broker.Behaviour(map[string]string{})}
 		err := d.PublishDeadLetter(t.Context(), &contrib.PublishRequest{Data: make([]byte, tt.size)})
 		require.ErrorContains(t, err, tt.err.Error(), name)
-		require.Equal(t, tt.final, eventdrop.ReasonOf(err) == eventdrop.DeadLetterRefused, name)
+		require.Equal(t, tt.final, events.DropReasonOf(err) == events.DeadLetterRefused, name)
 	}
 }

@@ -97,7 +97,7 @@ func (d *driver) newOutgoing(data []byte, properties, carried map[string]string)
 }
 
 func pack(metadata map[string]string) (string, error) {
-	return events.Pack(metadata, pubsub.ContextHeaders...)
+	return events.PackMetadata(metadata, pubsub.ContextHeaders...)
 }
 
 // publish sets the result of each event. Those that were lost with their channel are sent once more: the server

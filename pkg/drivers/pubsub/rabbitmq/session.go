@@ -297,7 +297,7 @@ func (s *session) delivery(ctx context.Context, m *incoming) *pubsub.Delivery {
 // metadata returns the publisher's metadata, the trace context, and what the library's driver gives to the app.
 func (s *session) metadata(m *incoming) map[string]string {
 	packed, _ := m.Headers[events.PackedHeader].(string)
-	all := events.Unpack(packed)
+	all := events.UnpackMetadata(packed)
 	for _, name := range pubsub.ContextHeaders {
 		if value, _ := m.Headers[name].(string); value != "" {
 			all[name] = value

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // The errors of a target wrap one of these, and their text has the cause. Any other error is a failed attempt, which the
@@ -20,9 +20,9 @@ var (
 	// ErrRefused means that a retry would fail in the same way.
 	ErrRefused = errors.New("the target refuses it")
 	// ErrEnded means that the event is not a duplicate, and has no effect because its instance has ended.
-	ErrEnded = eventdrop.New(eventdrop.WorkflowEnded, "the workflow instance has ended")
+	ErrEnded = events.Drop(events.WorkflowEnded, "the workflow instance has ended")
 	// ErrRunning means that another event or a call has started the instance, which has not ended.
-	ErrRunning = eventdrop.New(eventdrop.WorkflowRunning, "the workflow instance was started before")
+	ErrRunning = events.Drop(events.WorkflowRunning, "the workflow instance was started before")
 	// ErrBlocked is an ErrUnavailable that may concern only this actor or instance, so that others are worth trying.
 	ErrBlocked = fmt.Errorf("%w", ErrUnavailable)
 	// ErrBacklog is an ErrBlocked of an instance that has to work through the events that it has.
