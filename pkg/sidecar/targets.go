@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // The operations of the API that the targets of a Subscription stand for. A gRPC method may append its version.
@@ -19,11 +19,11 @@ const (
 	raiseEvent    = "RaiseEventWorkflow"
 )
 
-// targets implements eventtarget.Routes. A rule or a job reaches only what the Configuration's lists let the app call itself.
+// targets implements events.Routes. A rule or a job reaches only what the Configuration's lists let the app call itself.
 type targets struct {
 	// The sidecar sets these before any event arrives.
-	eventtarget.Workflows
-	invoke func(context.Context, eventtarget.Call) error
+	events.Workflows
+	invoke func(context.Context, events.Call) error
 
 	// allowed has the operations that the API offers in some protocol and version.
 	allowed atomic.Pointer[map[string]bool]
@@ -51,19 +51,19 @@ func (t *targets) check(operation string) error {
 	return fmt.Errorf("the Configuration's spec.api does not allow %s: allow it, or remove the rule or job", operation)
 }
 
-// Check implements eventtarget.Routes.
+// Check implements events.Routes.
 func (t *targets) Check() error { return cmp.Or(t.check(startWorkflow), t.Workflows.Check()) }
 
-// Start implements eventtarget.Routes.
-func (t *targets) Start(ctx context.Context, s eventtarget.Start) error {
+// Start implements events.Routes.
+func (t *targets) Start(ctx context.Context, s events.Start) error {
 	if err := t.check(startWorkflow); err != nil {
 		return err
 	}
 	return t.Workflows.Start(ctx, s)
 }
 
-// Raise implements eventtarget.Routes.
-func (t *targets) Raise(ctx context.Context, e eventtarget.Event) error {
+// Raise implements events.Routes.
+func (t *targets) Raise(ctx context.Context, e events.Event) error {
 	if err := t.check(raiseEvent); err != nil {
 		return err
 	}
@@ -73,8 +73,8 @@ func (t *targets) Raise(ctx context.Context, e eventtarget.Event) error {
 	return t.Workflows.Raise(ctx, e)
 }
 
-// Invoke implements eventtarget.Routes.
-func (t *targets) Invoke(ctx context.Context, c eventtarget.Call) error {
+// Invoke implements events.Routes.
+func (t *targets) Invoke(ctx context.Context, c events.Call) error {
 	if err := t.check(invokeActor); err != nil {
 		return err
 	}

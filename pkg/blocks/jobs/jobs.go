@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -38,7 +38,7 @@ type Options struct {
 	// App is nil if the app takes no calls. Its jobs then wait for a replica that does.
 	App *app.Channel
 	// Workflows starts the instances of jobs. If it is nil, such jobs are refused.
-	Workflows eventtarget.Workflows
+	Workflows events.Workflows
 	// Names says why the name of a workflow looks like a mistake, or returns "". It is required with Symptoms.
 	Names interface{ Misspelled(workflow string) string }
 	// Sessions tracks the "dapr run --join" sessions. It is nil unless the sidecar has opted in.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -81,7 +81,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 		faults := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testhooks.Site{Name: name})}
 		err = outbound.Do(tracing.NewContext(ctx, link), &faults, 0, func(ctx context.Context) error { return b.o.Workflows.Start(ctx, start) })
 	}
-	if errors.Is(err, eventtarget.ErrOverlap) {
+	if errors.Is(err, events.ErrOverlap) {
 		tracing.End(span, nil)
 		b.metrics.recordSkip()
 		b.log.Info(fmt.Sprintf("a firing of the job %q is skipped, because %v", name, err))
@@ -91,7 +91,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	if err != nil && ctx.Err() != nil {
 		return schedulerclient.ErrNotDelivered
 	}
-	if errors.Is(err, eventtarget.ErrUnavailable) || admission.IsBusy(err) {
+	if errors.Is(err, events.ErrUnavailable) || admission.IsBusy(err) {
 		b.warnWaiting.Do(func() { b.log.Warn(fmt.Sprintf("a firing of the job %q waits, because %v", name, err)) })
 		b.record(name, err)
 		backoff.Sleep(ctx, unavailableBackoff)
@@ -100,7 +100,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	b.metrics.record(began, err == nil)
 	b.metrics.recordStart(start.Workflow, err == nil)
 	switch {
-	case errors.Is(err, eventtarget.ErrRefused):
+	case errors.Is(err, events.ErrRefused):
 		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
 		b.recordDrop(name, err)
 		return nil
@@ -113,14 +113,14 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 
 // startOf returns the request to start the workflow of a firing. Its id is the job's name with the planned time of the
 // firing.
-func startOf(firing *schedulerv1.WatchJobsResponse) (eventtarget.Start, error) {
+func startOf(firing *schedulerv1.WatchJobsResponse) (events.Start, error) {
 	w, err := schedulerapi.WorkflowOf(firing)
 	if w == nil || err != nil {
 		// A sidecar of a later release may know the format.
-		return eventtarget.Start{}, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, cmp.Or(err, errors.ErrUnsupported))
+		return events.Start{}, fmt.Errorf("%w: %w", events.ErrUnavailable, cmp.Or(err, errors.ErrUnsupported))
 	}
 	prefix := idPrefix(firing.GetName())
-	start := eventtarget.Start{Workflow: w.Name, InstanceID: prefix + "-" + schedulerapi.Planned(firing).Format("20060102T150405.999999Z")}
+	start := events.Start{Workflow: w.Name, InstanceID: prefix + "-" + schedulerapi.Planned(firing).Format("20060102T150405.999999Z")}
 	if w.Overlap == schedulerapi.OverlapSkip {
 		start.Series, start.Sender = prefix, schedulerapi.StampOf(firing)
 	}

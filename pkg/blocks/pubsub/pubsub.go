@@ -29,7 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/discovery"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -54,7 +54,7 @@ type Options struct {
 	// AppConcurrency is the MaxConcurrency of App. Below 1, there is no limit.
 	AppConcurrency int
 	// Targets reaches the actors and workflows that rules name. It may be nil.
-	Targets eventtarget.Routes
+	Targets events.Routes
 	// Sessions tracks the "dapr run --join" sessions. It is nil unless the sidecar has opted in.
 	Sessions *join.Registry
 	// MaxBodySize limits the app's list of subscriptions, in bytes.

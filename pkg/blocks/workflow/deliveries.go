@@ -17,23 +17,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// deliveryTimeout limits a call of a eventtarget.Workflows.
+// deliveryTimeout limits a call of a events.Workflows.
 const deliveryTimeout = 30 * time.Second
 
 // workerWait is how long a delivery waits for a worker before it returns to its source.
 const workerWait = 5 * time.Second
 
 // Target returns the way in for the events of subscriptions and the firings of jobs.
-func (b *Block) Target() eventtarget.Workflows { return deliveries{b} }
+func (b *Block) Target() events.Workflows { return deliveries{b} }
 
 type deliveries struct{ block *Block }
 
-// Start implements eventtarget.Workflows.
-func (d deliveries) Start(ctx context.Context, s eventtarget.Start) error {
+// Start implements events.Workflows.
+func (d deliveries) Start(ctx context.Context, s events.Start) error {
 	b := d.block
 	input, err := d.inputOf(s.Workflow, s.Input)
 	if err != nil {
@@ -56,8 +55,8 @@ func (d deliveries) Start(ctx context.Context, s eventtarget.Start) error {
 	})
 }
 
-// Raise implements eventtarget.Workflows.
-func (d deliveries) Raise(ctx context.Context, e eventtarget.Event) error {
+// Raise implements events.Workflows.
+func (d deliveries) Raise(ctx context.Context, e events.Event) error {
 	input, err := d.inputOf(e.Name, e.Input)
 	if err != nil {
 		return err
@@ -67,7 +66,7 @@ func (d deliveries) Raise(ctx context.Context, e eventtarget.Event) error {
 	if e.OrStart != "" {
 		start, err := d.block.startFor(ctx, req, e.OrStart, e.StartInput)
 		if err != nil {
-			return fmt.Errorf("%w: %w", eventtarget.ErrRefused, err)
+			return fmt.Errorf("%w: %w", events.ErrRefused, err)
 		}
 		send = func(ctx context.Context) (engine.Effect, error) {
 			return engine.Stored, d.block.engine.RaiseOrStart(ctx, req, start, e.Key)
@@ -76,7 +75,7 @@ func (d deliveries) Raise(ctx context.Context, e eventtarget.Event) error {
 	return d.deliver(ctx, observe.AddEvent, func(ctx context.Context) error {
 		effect, err := send(ctx)
 		if status.Code(err) == codes.ResourceExhausted && !admission.IsBusy(err) {
-			return fmt.Errorf("%w: %s", eventtarget.ErrBacklog, status.Convert(err).Message())
+			return fmt.Errorf("%w: %s", events.ErrBacklog, status.Convert(err).Message())
 		}
 		if err != nil {
 			return err
@@ -89,30 +88,30 @@ func (d deliveries) Raise(ctx context.Context, e eventtarget.Event) error {
 func errOfEffect(effect engine.Effect, id string) error {
 	switch effect {
 	case engine.AfterEnd:
-		return fmt.Errorf("%w: %.200s takes no new event; use another id, or purge the instance to start it again", eventtarget.ErrEnded, id)
+		return fmt.Errorf("%w: %.200s takes no new event; use another id, or purge the instance to start it again", events.ErrEnded, id)
 	case engine.AlreadyRunning:
-		return fmt.Errorf("%w: %.200s goes on with its first input", eventtarget.ErrRunning, id)
+		return fmt.Errorf("%w: %.200s goes on with its first input", events.ErrRunning, id)
 	}
 	return nil
 }
 
-// Check implements eventtarget.Workflows.
+// Check implements events.Workflows.
 func (d deliveries) Check() error { return d.block.usable(services) }
 
 // inputOf returns the input for a request. It refuses one that no worker could get, which would stall the instance.
 func (d deliveries) inputOf(name string, input []byte) (*wrapperspb.StringValue, error) {
 	if name == "" {
-		return nil, fmt.Errorf("%w: the name of the workflow or event is empty", eventtarget.ErrRefused)
+		return nil, fmt.Errorf("%w: the name of the workflow or event is empty", events.ErrRefused)
 	}
 	if limit := d.block.pool.MaxPayload(); len(input) > limit {
-		return nil, fmt.Errorf("%w: the input has %d bytes, and a workflow takes at most %d: pass less, or raise --max-body-size", eventtarget.ErrRefused, len(input), limit)
+		return nil, fmt.Errorf("%w: the input has %d bytes, and a workflow takes at most %d: pass less, or raise --max-body-size", events.ErrRefused, len(input), limit)
 	}
 	var value *wrapperspb.StringValue
 	if len(input) > 0 {
 		value = wrapperspb.String(string(input))
 	}
 	if err := checkText("input", value.GetValue()); err != nil {
-		return nil, fmt.Errorf("%w: %w", eventtarget.ErrRefused, err)
+		return nil, fmt.Errorf("%w: %w", events.ErrRefused, err)
 	}
 	return value, nil
 }
@@ -146,24 +145,24 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 		return cause
 	})
 	switch code := status.Code(cause); {
-	case err == nil, errors.Is(err, eventtarget.ErrOverlap), errors.Is(err, eventtarget.ErrBacklog), events.DropReasonOf(err) != "":
+	case err == nil, errors.Is(err, events.ErrOverlap), errors.Is(err, events.ErrBacklog), events.DropReasonOf(err) != "":
 		return err
 	case admission.IsBusy(cause):
 		return cause
 	case code == codes.NotFound:
-		return fmt.Errorf("%w: %s", eventtarget.ErrNoInstance, status.Convert(cause).Message())
+		return fmt.Errorf("%w: %s", events.ErrNoInstance, status.Convert(cause).Message())
 	case failures.PermanentFromInstance(cause), failures.PermanentFromStore(cause):
-		return fmt.Errorf("%w: %s", eventtarget.ErrRefused, status.Convert(cause).Message())
+		return fmt.Errorf("%w: %s", events.ErrRefused, status.Convert(cause).Message())
 	case code == codes.ResourceExhausted, code == codes.FailedPrecondition:
 		// Only this instance has the problem, so it must not hold up the events of others for ever.
-		return fmt.Errorf("%w: %s", eventtarget.ErrInstance, status.Convert(cause).Message())
+		return fmt.Errorf("%w: %s", events.ErrInstance, status.Convert(cause).Message())
 	case capability.DeliveryKeys.Missing(cause), capability.RaiseOrStart.Missing(cause):
-		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", eventtarget.ErrBlocked)
+		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", events.ErrBlocked)
 	}
 	d.block.outages.noteFailure()
 	if cause == nil || errors.Is(cause, engine.ErrNoWorker) || errors.Is(cause, placementclient.ErrNoPlacement) {
-		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", events.ErrUnavailable, err)
 	}
 	// A failure of the store or of the owner does not say how many instances it concerns.
-	return fmt.Errorf("%w: %w", eventtarget.ErrBlocked, err)
+	return fmt.Errorf("%w: %w", events.ErrBlocked, err)
 }

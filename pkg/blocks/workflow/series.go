@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // The instances of a series do not overlap. One row of the store for actors names the latest. It is written before that
@@ -34,7 +34,7 @@ type latestRun struct {
 }
 
 // joinSeries makes an instance that is about to start the latest of a series, or returns why it must not start.
-func (b *Block) joinSeries(ctx context.Context, s eventtarget.Start) error {
+func (b *Block) joinSeries(ctx context.Context, s events.Start) error {
 	store, err := b.o.Store.ActorStore()
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (b *Block) checkEnded(ctx context.Context, latest latestRun, sender uint64)
 		// A stall lasts until somebody acts, so a skip would drop all later firings in silence. A failure is retried, and reported.
 		return status.Errorf(codes.FailedPrecondition, "the previous instance %s is stalled: repair or terminate it", latest.InstanceID)
 	case err == nil && instance.GetCompletedTimestamp() == nil:
-		return fmt.Errorf("%w: %s is %s", eventtarget.ErrOverlap, latest.InstanceID, statusName(instance.GetWorkflowStatus()))
+		return fmt.Errorf("%w: %s is %s", events.ErrOverlap, latest.InstanceID, statusName(instance.GetWorkflowStatus()))
 	}
 	return err
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -276,9 +275,9 @@ func (e *event) waitForApp(ctx context.Context, err error) {
 		e.excuses.Pause(ctx, e.consumer.manager.o.Load)
 		return
 	}
-	if errors.Is(err, eventtarget.ErrUnavailable) {
+	if errors.Is(err, events.ErrUnavailable) {
 		e.consumer.tracker.setOutage(e, err)
-		if len(e.consumer.current.Load().RouteTable) > 1 || errors.Is(err, eventtarget.ErrBlocked) {
+		if len(e.consumer.current.Load().RouteTable) > 1 || errors.Is(err, events.ErrBlocked) {
 			e.releaseSlot(true)
 			queued := e.consumer.queues.stepBack(e.ticket)
 			if !queued {
@@ -362,7 +361,7 @@ func (e *event) releaseSlot(failed bool) {
 func (e *event) logRetry(f failure) {
 	err := f.err
 	switch {
-	case errors.Is(err, errRetry), errors.Is(err, eventtarget.ErrNoInstance) && f.count < quietAwaits:
+	case errors.Is(err, errRetry), errors.Is(err, events.ErrNoInstance) && f.count < quietAwaits:
 		e.log(slog.LevelDebug, "event is sent again", "reason", err)
 	case errors.Is(err, errclass.AppAway):
 		e.logLimited(slog.LevelInfo, "event is sent again", "error", err)
@@ -371,7 +370,7 @@ func (e *event) logRetry(f failure) {
 	case unusable(err):
 		const advice = "correct its rule, or give it a deadLetterTopic"
 		e.log(e.consumer.waitingLog.Level(), "event is sent again, but will fail until the Subscription changes: "+advice, "error", err)
-	case errors.Is(err, eventtarget.ErrUnavailable):
+	case errors.Is(err, events.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
 	case f.excused:
 		e.warnOfFailure("event has failed during an overload, so it is sent again without using up a retry", err)

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory"
@@ -34,7 +34,7 @@ import (
 type Options struct {
 	// App, Targets (actors and workflows) and Sessions (of "dapr run --join") get the events. Each may be nil.
 	App      *app.Channel
-	Targets  eventtarget.Routes
+	Targets  events.Routes
 	Sessions *join.Registry
 
 	// Subscriptions has the app's subscriptions. Reconcile starts and stops consumers as they change.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -160,11 +160,11 @@ func (c *Consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*lim
 }
 
 // beginPermits counts the attempt against the subscription's rate limit, and refund undoes the count. An error wraps
-// eventtarget.ErrUnavailable, so the event waits and uses up no retry.
+// events.ErrUnavailable, so the event waits and uses up no retry.
 func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
 	refund, err = e.permits.BeginRefundable(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", events.ErrUnavailable, err)
 	}
 	return refund, nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -70,7 +70,7 @@ func (e *event) recordedAttempt(ctx context.Context, s *subscription.Subscriptio
 func (e *event) recordFailure(err error) {
 	c := e.consumer
 	c.progress.failure.Store(&err)
-	backPressure := errors.Is(err, eventtarget.ErrBacklog) && c.queues.stoppedFor(e.ticket) < symptom.Patience
+	backPressure := errors.Is(err, events.ErrBacklog) && c.queues.stoppedFor(e.ticket) < symptom.Patience
 	// The failures that have opened a circuit breaker say more than its refusals.
 	unsent := errors.Is(err, errclass.AppAway) || errors.Is(err, resiliency.ErrRefused)
 	switch {

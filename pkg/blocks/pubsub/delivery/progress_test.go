@@ -10,13 +10,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // hangingWorkflows takes an hour for the instance "hangs".
 type hangingWorkflows struct{ failingWorkflows }
 
-func (hangingWorkflows) Raise(_ context.Context, e eventtarget.Event) error {
+func (hangingWorkflows) Raise(_ context.Context, e events.Event) error {
 	if e.InstanceID == "hangs" {
 		time.Sleep(time.Hour)
 	}

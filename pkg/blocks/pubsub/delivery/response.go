@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -47,7 +46,7 @@ func droppedByApp(err error) bool {
 // AppUnavailable reports whether an attempt has failed through no fault of the event: the app, actor or workflow did
 // not get the event, or an app under "dapr run --join" has not responded. Such an attempt uses up no retry.
 func AppUnavailable(err error) bool {
-	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, eventtarget.ErrUnavailable) ||
+	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, events.ErrUnavailable) ||
 		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
 }
 

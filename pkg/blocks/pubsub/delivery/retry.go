@@ -7,7 +7,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -84,7 +83,7 @@ func decide(f failure) (next action, declared bool) {
 	switch {
 	case AppUnavailable(f.err), f.excused:
 		return waitForApp, false
-	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning):
+	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, events.ErrRunning):
 		// An unwanted event from the dead-letter topic is dropped, because as a dead letter it would come back without
 		// end. An event that would start an already running workflow instance is dropped too, because a rule sets the
 		// instance ID precisely so that the workflow starts only once.
@@ -153,7 +152,7 @@ const quietAwaits = 8
 // awaitsInstance reports whether the event is for a workflow instance that does not exist yet, and has retries left to
 // wait for it.
 func (f failure) awaitsInstance() bool {
-	return errors.Is(f.err, eventtarget.ErrNoInstance) && f.count <= awaitInstance.MaxRetries
+	return errors.Is(f.err, events.ErrNoInstance) && f.count <= awaitInstance.MaxRetries
 }
 
 // hasDeclaredRetry reports whether the user's policy allows another attempt.

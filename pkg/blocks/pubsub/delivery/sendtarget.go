@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -25,7 +24,7 @@ var errExpression = errors.New("an expression fails on the event")
 // unusable reports whether a routing rule cannot process the event, or its actor or workflow refuses the event. Retries
 // cannot help until the Subscription changes.
 func unusable(err error) bool {
-	return errors.Is(err, errExpression) || errors.Is(err, errRule) || errors.Is(err, eventtarget.ErrRefused)
+	return errors.Is(err, errExpression) || errors.Is(err, errRule) || errors.Is(err, events.ErrRefused)
 }
 
 // awaitsRelease reports whether the event cannot be handled until the app or the Subscription changes.
@@ -34,8 +33,8 @@ func awaitsRelease(err error) bool { return errors.Is(err, errNoHandler) || unus
 // concernsOnlyTheEvent reports whether an error is specific to one event, or to its actor or workflow instance. Such an
 // error must not open the circuit breaker, which would stop all other events too.
 func concernsOnlyTheEvent(err error) bool {
-	return events.DropReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBlocked) ||
-		errors.Is(err, eventtarget.ErrInstance) || awaitsRelease(err)
+	return events.DropReasonOf(err) != "" || errors.Is(err, events.ErrNoInstance) || errors.Is(err, events.ErrBlocked) ||
+		errors.Is(err, events.ErrInstance) || awaitsRelease(err)
 }
 
 // sendToTarget passes the event to the actor or workflow of its route. trace is the trace context of the attempt.
@@ -73,15 +72,15 @@ func (e *event) callTarget(ctx context.Context, r *subscription.Route, id string
 	targets := e.consumer.manager.o.Targets
 	switch {
 	case targets == nil:
-		return fmt.Errorf("%w: this sidecar has no actors and no workflows", eventtarget.ErrUnavailable)
+		return fmt.Errorf("%w: this sidecar has no actors and no workflows", events.ErrUnavailable)
 	case t.Kind == pubsubrule.StartWorkflow:
-		start := eventtarget.Start{Workflow: t.Name, InstanceID: id, Input: input}
+		start := events.Start{Workflow: t.Name, InstanceID: id, Input: input}
 		if key := e.key(); key != id {
 			start.Key = key
 		}
 		return targets.Start(ctx, start)
 	case t.Kind == pubsubrule.RaiseEvent:
-		raised := eventtarget.Event{InstanceID: id, Name: t.Name, Key: e.key(), Input: input, OrStart: r.OrStart}
+		raised := events.Event{InstanceID: id, Name: t.Name, Key: e.key(), Input: input, OrStart: r.OrStart}
 		if r.StartInput != nil {
 			if raised.StartInput, err = r.StartInput.JSON(ctx, e.ForTargets().At); err != nil {
 				return fmt.Errorf("%w: orStart.input: %w", errExpression, err)
@@ -92,7 +91,7 @@ func (e *event) callTarget(ctx context.Context, r *subscription.Route, id string
 	header := make(http.Header)
 	tracing.FromContext(ctx).WriteHeader(header)
 	app.SetHeader(header, envelope.BaggageKey, e.Baggage)
-	return targets.Invoke(ctx, eventtarget.Call{Type: t.Name, ID: id, Method: t.Method, Header: header, Input: input})
+	return targets.Invoke(ctx, events.Call{Type: t.Name, ID: id, Method: t.Method, Header: header, Input: input})
 }
 
 // key returns a UUID by which a workflow recognizes a redelivery. The UUID is the same for each delivery or replay of

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -140,15 +140,15 @@ func TestFailuresOfTargets(t *testing.T) {
 		failure
 		want action
 	}{
-		"unavailable":                     {failure{err: eventtarget.ErrUnavailable, count: 99, declared: once, deadLetters: true}, waitForApp},
-		"a backlog":                       {failure{err: eventtarget.ErrBacklog, count: 99, declared: once, deadLetters: true}, waitForApp},
-		"no instance yet":                 {failure{err: eventtarget.ErrNoInstance, count: last, deadLetters: true, redelivery: broker.Counted}, postpone},
-		"beyond the declared retries":     {failure{err: eventtarget.ErrNoInstance, count: last, declared: once, deadLetters: true, redelivery: broker.Uncounted}, keep},
-		"no instance in the end":          {failure{err: eventtarget.ErrNoInstance, count: last + 1, deadLetters: true}, deadLetter},
-		"unless more are declared":        {failure{err: eventtarget.ErrNoInstance, count: last + 1, declared: always, deadLetters: true}, keep},
-		"or there is no place for it":     {failure{err: eventtarget.ErrNoInstance, count: last + 1, redelivery: broker.Counted}, postpone},
+		"unavailable":                     {failure{err: events.ErrUnavailable, count: 99, declared: once, deadLetters: true}, waitForApp},
+		"a backlog":                       {failure{err: events.ErrBacklog, count: 99, declared: once, deadLetters: true}, waitForApp},
+		"no instance yet":                 {failure{err: events.ErrNoInstance, count: last, deadLetters: true, redelivery: broker.Counted}, postpone},
+		"beyond the declared retries":     {failure{err: events.ErrNoInstance, count: last, declared: once, deadLetters: true, redelivery: broker.Uncounted}, keep},
+		"no instance in the end":          {failure{err: events.ErrNoInstance, count: last + 1, deadLetters: true}, deadLetter},
+		"unless more are declared":        {failure{err: events.ErrNoInstance, count: last + 1, declared: always, deadLetters: true}, keep},
+		"or there is no place for it":     {failure{err: events.ErrNoInstance, count: last + 1, redelivery: broker.Counted}, postpone},
 		"an expression skips retries":     {failure{err: errExpression, count: 1, declared: always, deadLetters: true}, deadLetter},
-		"so does a refusal":               {failure{err: eventtarget.ErrRefused, count: 1, declared: always, deadLetters: true}, deadLetter},
+		"so does a refusal":               {failure{err: events.ErrRefused, count: 1, declared: always, deadLetters: true}, deadLetter},
 		"neither is lost without a topic": {failure{err: errExpression, count: 99, redelivery: broker.Counted}, postpone},
 	} {
 		next, _ := decide(tt.failure)

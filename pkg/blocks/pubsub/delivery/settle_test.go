@@ -22,32 +22,31 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing/spantest"
 )
 
 // failingWorkflows is a workflow target whose instance ids say how it fails.
 type failingWorkflows struct {
-	eventtarget.Routes
+	events.Routes
 	busyUntil time.Time
 }
 
-func (a failingWorkflows) Start(_ context.Context, s eventtarget.Start) error {
+func (a failingWorkflows) Start(_ context.Context, s events.Start) error {
 	switch {
 	case s.Key == "":
 		return errors.New("the start cannot be told from a repetition")
 	case s.InstanceID == "running":
-		return eventtarget.ErrRunning
+		return events.ErrRunning
 	}
-	return eventtarget.ErrEnded
+	return events.ErrEnded
 }
 
-func (a failingWorkflows) Raise(_ context.Context, e eventtarget.Event) error {
+func (a failingWorkflows) Raise(_ context.Context, e events.Event) error {
 	switch {
 	case e.InstanceID == "ended":
-		return eventtarget.ErrEnded
+		return events.ErrEnded
 	case time.Now().Before(a.busyUntil):
-		return eventtarget.ErrBacklog
+		return events.ErrBacklog
 	}
 	return nil
 }

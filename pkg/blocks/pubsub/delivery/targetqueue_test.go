@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -58,7 +58,7 @@ func (d windowedTopic) Receive(ctx context.Context, _ contrib.SubscribeRequest, 
 
 // brokenTargets take no event until the repair, except for the one with the ID "good". Without an error, they hang.
 type brokenTargets struct {
-	eventtarget.Routes
+	events.Routes
 	err    error
 	repair time.Time
 
@@ -66,11 +66,11 @@ type brokenTargets struct {
 	taken []int
 }
 
-func (b *brokenTargets) Invoke(ctx context.Context, c eventtarget.Call) error {
-	return b.Raise(ctx, eventtarget.Event{InstanceID: c.ID, Input: c.Input})
+func (b *brokenTargets) Invoke(ctx context.Context, c events.Call) error {
+	return b.Raise(ctx, events.Event{InstanceID: c.ID, Input: c.Input})
 }
 
-func (b *brokenTargets) Raise(_ context.Context, e eventtarget.Event) error {
+func (b *brokenTargets) Raise(_ context.Context, e events.Event) error {
 	if e.InstanceID != "good" && time.Now().Before(b.repair) {
 		if b.err != nil {
 			return b.err
@@ -102,12 +102,12 @@ func TestABlockedTargetHoldsUpNoOther(t *testing.T) {
 		events, targets int
 		inOrder         bool
 	}{
-		"more events than slots":    {raise, eventtarget.ErrBlocked, broker.Behaviour{Parallel: 10}, nil, 120, 1, false},
-		"more targets than slots":   {raise, eventtarget.ErrBlocked, broker.Behaviour{Parallel: 10, Redelivery: broker.Uncounted, NoReadAhead: true}, nil, 120, 40, false},
-		"more events than memory":   {raise, eventtarget.ErrBacklog, broker.Behaviour{Parallel: 10, Redelivery: broker.Counted}, nil, maxHeld + 10, 1, false},
-		"more events than a window": {raise, eventtarget.ErrBlocked, broker.Behaviour{Parallel: 20, Window: 20, Redelivery: broker.Counted}, nil, 120, 3, false},
-		"ordered events":            {raise, eventtarget.ErrBlocked, broker.Behaviour{Window: 150, Redelivery: broker.Counted}, map[string]string{"orderedBy": "subject"}, 120, 1, true},
-		"a rate":                    {raise, eventtarget.ErrBlocked, broker.Behaviour{Parallel: 10}, map[string]string{"rate": "21/1h"}, 20, 20, false},
+		"more events than slots":    {raise, events.ErrBlocked, broker.Behaviour{Parallel: 10}, nil, 120, 1, false},
+		"more targets than slots":   {raise, events.ErrBlocked, broker.Behaviour{Parallel: 10, Redelivery: broker.Uncounted, NoReadAhead: true}, nil, 120, 40, false},
+		"more events than memory":   {raise, events.ErrBacklog, broker.Behaviour{Parallel: 10, Redelivery: broker.Counted}, nil, maxHeld + 10, 1, false},
+		"more events than a window": {raise, events.ErrBlocked, broker.Behaviour{Parallel: 20, Window: 20, Redelivery: broker.Counted}, nil, 120, 3, false},
+		"ordered events":            {raise, events.ErrBlocked, broker.Behaviour{Window: 150, Redelivery: broker.Counted}, map[string]string{"orderedBy": "subject"}, 120, 1, true},
+		"a rate":                    {raise, events.ErrBlocked, broker.Behaviour{Parallel: 10}, map[string]string{"rate": "21/1h"}, 20, 20, false},
 		"an owner that hangs":       {raise, nil, broker.Behaviour{Parallel: 10}, nil, 120, 1, false},
 		"an actor that hangs":       {invoke, nil, broker.Behaviour{Parallel: 10}, map[string]string{"maxConcurrent": "2"}, 120, 1, true},
 	} {

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
@@ -145,7 +145,7 @@ type fixture struct {
 	log       lockedbuffer.Buffer
 	scheduler scheduler
 	// targets is set for an app that has no port.
-	targets eventtarget.Routes
+	targets events.Routes
 	// symptoms may be nil.
 	symptoms *diagnostics.Recorder
 

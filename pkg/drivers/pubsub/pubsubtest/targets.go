@@ -16,12 +16,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/events/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
 // fakeTargets stands for the actors and workflows of a sidecar. The first call for each event takes effect, but fails.
 type fakeTargets struct {
-	eventtarget.Workflows
+	events.Workflows
 
 	mu sync.Mutex
 	// effects has what has happened, by the name under which a workflow would recognize a repetition.
@@ -44,13 +44,13 @@ func (f *fakeTargets) record(name, effect string, firstError error) error {
 	return nil
 }
 
-// Start implements eventtarget.Routes.
-func (f *fakeTargets) Start(_ context.Context, s eventtarget.Start) error {
-	return f.record(s.InstanceID, fmt.Sprintf("start %s %s", s.Workflow, s.Input), eventtarget.ErrUnavailable)
+// Start implements events.Routes.
+func (f *fakeTargets) Start(_ context.Context, s events.Start) error {
+	return f.record(s.InstanceID, fmt.Sprintf("start %s %s", s.Workflow, s.Input), events.ErrUnavailable)
 }
 
-// Raise implements eventtarget.Routes.
-func (f *fakeTargets) Raise(_ context.Context, e eventtarget.Event) error {
+// Raise implements events.Routes.
+func (f *fakeTargets) Raise(_ context.Context, e events.Event) error {
 	f.mu.Lock()
 	exists := f.done[e.InstanceID]
 	if !exists {
@@ -58,17 +58,17 @@ func (f *fakeTargets) Raise(_ context.Context, e eventtarget.Event) error {
 	}
 	f.mu.Unlock()
 	if !exists {
-		return eventtarget.ErrNoInstance
+		return events.ErrNoInstance
 	}
-	return f.record(e.Key, fmt.Sprintf("raise %s %s %s", e.Name, e.InstanceID, e.Input), eventtarget.ErrNoInstance)
+	return f.record(e.Key, fmt.Sprintf("raise %s %s %s", e.Name, e.InstanceID, e.Input), events.ErrNoInstance)
 }
 
-// Invoke implements eventtarget.Routes.
-func (f *fakeTargets) Invoke(_ context.Context, c eventtarget.Call) error {
+// Invoke implements events.Routes.
+func (f *fakeTargets) Invoke(_ context.Context, c events.Call) error {
 	if c.ID == "broken" {
 		return errors.New("the method has failed")
 	}
-	return f.record(c.Type+c.ID, fmt.Sprintf("call %s %s %s %s", c.Type, c.ID, c.Method, c.Input), eventtarget.ErrUnavailable)
+	return f.record(c.Type+c.ID, fmt.Sprintf("call %s %s %s %s", c.Type, c.ID, c.Method, c.Input), events.ErrUnavailable)
 }
 
 func (f *fakeTargets) await(t *testing.T, what string, reached func() bool) {

@@ -1,4 +1,4 @@
-package eventtarget
+package events
 
 import (
 	"context"

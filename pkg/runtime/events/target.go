@@ -1,13 +1,12 @@
-// Package eventtarget has the interfaces through which events and jobs reach actors and workflows, without importing them.
-package eventtarget
+package events
 
 import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
+
+// This file has the interfaces through which events and jobs reach actors and workflows, without importing them.
 
 // The errors of a target wrap one of these, and their text has the cause. Any other error is a failed attempt, which the
 // caller's retry policy applies to.
@@ -20,9 +19,9 @@ var (
 	// ErrRefused means that a retry would fail in the same way.
 	ErrRefused = errors.New("the target refuses it")
 	// ErrEnded means that the event is not a duplicate, and has no effect because its instance has ended.
-	ErrEnded = events.Drop(events.WorkflowEnded, "the workflow instance has ended")
+	ErrEnded = Drop(WorkflowEnded, "the workflow instance has ended")
 	// ErrRunning means that another event or a call has started the instance, which has not ended.
-	ErrRunning = events.Drop(events.WorkflowRunning, "the workflow instance was started before")
+	ErrRunning = Drop(WorkflowRunning, "the workflow instance was started before")
 	// ErrBlocked is an ErrUnavailable that may concern only this actor or instance, so that others are worth trying.
 	ErrBlocked = fmt.Errorf("%w", ErrUnavailable)
 	// ErrBacklog is an ErrBlocked of an instance that has to work through the events that it has.
