@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi/grpcmessage"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory/budget"
 )
@@ -69,7 +68,7 @@ func (p pacingRegistrar) refuse(request *admission.Request, fullMethod string, m
 // receive decodes a request into message, with the errors of the library's function decode. After an
 // *admission.BusyError, message has at most its first field.
 func (p pacingRegistrar) receive(request *admission.Request, method string, decode func(any) error, message any) error {
-	body, err := grpcmessage.Open(request)
+	body, err := OpenMessage(request)
 	switch {
 	case err != nil:
 		return err
@@ -105,7 +104,7 @@ func (p pacingRegistrar) receive(request *admission.Request, method string, deco
 }
 
 // unmarshal decodes a request of which head has been read.
-func unmarshal(head []byte, body *grpcmessage.Body, message any) error {
+func unmarshal(head []byte, body *MessageBody, message any) error {
 	data, err := body.Next(body.Len())
 	if err != nil {
 		return err

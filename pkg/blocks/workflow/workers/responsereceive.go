@@ -7,13 +7,13 @@ import (
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi/grpcmessage"
+	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 )
 
 // receive returns the encoded request of a unary call, and its size. decode is the library's way, which is left for
 // compressed requests. It shows no byte of a message that is over its limit, so nobody could tell which task has failed.
 func receive(ctx context.Context, decode func(any) error) (io.Reader, int, error) {
-	body, err := grpcmessage.Open(ctx)
+	body, err := grpcapi.OpenMessage(ctx)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -1,6 +1,4 @@
-// Package grpcmessage tells a server the size of a unary request before that request is in memory. grpc-go has no public
-// way to do that.
-package grpcmessage
+package grpcapi
 
 import (
 	"context"
@@ -15,6 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
+// This file tells a server the size of a unary request before that request is in memory. grpc-go has no public
+// way to do that.
+
 // transport is what the stream of grpc-go's server has beyond grpc.ServerTransportStream.
 type transport interface {
 	RecvCompress() string
@@ -22,15 +23,15 @@ type transport interface {
 	Read(n int) (mem.BufferSlice, error)
 }
 
-// Body is the encoded request of a unary call. Until it is read, flow control holds most of it back in the client.
-type Body struct {
+// MessageBody is the encoded request of a unary call. Until it is read, flow control holds most of it back in the client.
+type MessageBody struct {
 	stream transport
 	left   int
 }
 
-// Open reads the size of the request in a method's handler. It returns nil for a compressed request, which the caller
+// OpenMessage reads the size of the request in a method's handler. It returns nil for a compressed request, which the caller
 // must leave to the library.
-func Open(ctx context.Context) (*Body, error) {
+func OpenMessage(ctx context.Context) (*MessageBody, error) {
 	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(transport)
 	if !ok || stream.RecvCompress() != "" && stream.RecvCompress() != "identity" {
 		return nil, nil
@@ -39,21 +40,21 @@ func Open(ctx context.Context) (*Body, error) {
 	if err := stream.ReadMessageHeader(header[:]); err != nil {
 		return nil, brokenOff(err)
 	}
-	return &Body{stream, int(min(binary.BigEndian.Uint32(header[1:]), math.MaxInt32))}, nil
+	return &MessageBody{stream, int(min(binary.BigEndian.Uint32(header[1:]), math.MaxInt32))}, nil
 }
 
 // Len returns the number of unread bytes.
-func (b *Body) Len() int { return b.left }
+func (b *MessageBody) Len() int { return b.left }
 
 // Next waits for the next n bytes, or for the rest if that is shorter. The caller frees the result.
-func (b *Body) Next(n int) (mem.BufferSlice, error) {
+func (b *MessageBody) Next(n int) (mem.BufferSlice, error) {
 	data, err := b.stream.Read(min(n, b.left))
 	b.left -= data.Len()
 	return data, brokenOff(err)
 }
 
 // Read implements io.Reader.
-func (b *Body) Read(p []byte) (int, error) {
+func (b *MessageBody) Read(p []byte) (int, error) {
 	if b.left == 0 {
 		return 0, io.EOF
 	}
