@@ -25,7 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -188,16 +188,16 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 		if session == nil {
 			return r.callApp(ctx, eventCtx, send)
 		}
-		response, err := outbound.Call(sessiondelivery.With(eventCtx, session), r.sessionTarget(), 0, send)
-		if errors.Is(err, sessiondelivery.ErrNoRoute) {
+		response, err := outbound.Call(join.WithSession(eventCtx, session), r.sessionTarget(), 0, send)
+		if errors.Is(err, join.ErrNoRoute) {
 			what := "events of the binding " + r.name
 			session.WarnNoRoute(what, what)
 			return r.callApp(ctx, eventCtx, send)
 		}
-		if !errors.Is(err, sessiondelivery.ErrNoAnswer) {
+		if !errors.Is(err, join.ErrNoAnswer) {
 			return response, err
 		}
-		sessiondelivery.Wait(ctx, session)
+		join.Wait(ctx, session)
 	}
 	return nil, ctx.Err()
 }
@@ -253,7 +253,7 @@ func (r *receiver) allowsRetry(err error) bool {
 // breaker of the pod's app.
 func (r *receiver) sessionTarget() *outbound.Target {
 	target := &outbound.Target{Final: func(err error) bool {
-		return errors.Is(err, sessiondelivery.ErrNoAnswer) || errors.Is(err, sessiondelivery.ErrNoRoute)
+		return errors.Is(err, join.ErrNoAnswer) || errors.Is(err, join.ErrNoRoute)
 	}}
 	if p := r.in.events.Declared(); p != nil {
 		retries := *p
@@ -276,13 +276,13 @@ func (b *Block) send(ctx context.Context, name string, in *binding, event *contr
 	md := metadata.MD{}
 	link.WriteMetadata(md)
 	ctx = metadata.NewOutgoingContext(ctx, md)
-	response, err := app.Callback(ctx, sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
+	response, err := app.Callback(ctx, join.AppOf(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
 		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: forGRPC(event.Metadata, event.ContentType)})
-	if sessiondelivery.MayLackRoute(ctx, err) && leavesOut(ctx, sessiondelivery.Session(ctx).App, name) {
-		return nil, sessiondelivery.ErrNoRoute
+	if join.MayLackRoute(ctx, err) && leavesOut(ctx, join.SessionOf(ctx).App, name) {
+		return nil, join.ErrNoRoute
 	}
 	if err != nil {
-		return nil, sessiondelivery.Explain(ctx, err)
+		return nil, join.Explain(ctx, err)
 	}
 	if err := b.follow(ctx, response); err != nil || !responded {
 		return nil, err
@@ -305,13 +305,13 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 			b.log.Warn(events.OmittedMetadata, "route", route, "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
 		})
 	}
-	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, app.RouteRequest(http.MethodPost, route, header, event.Data))
+	resp, err := join.AppOf(ctx, b.o.App).Invoke(ctx, app.RouteRequest(http.MethodPost, route, header, event.Data))
 	if err != nil {
-		return nil, sessiondelivery.Explain(ctx, err)
+		return nil, join.Explain(ctx, err)
 	}
 	defer resp.Close()
-	if sessiondelivery.LacksRoute(ctx, resp.Status) {
-		return nil, fmt.Errorf("%w: it responds to POST %s with %d", sessiondelivery.ErrNoRoute, route, resp.Status)
+	if join.LacksRoute(ctx, resp.Status) {
+		return nil, fmt.Errorf("%w: it responds to POST %s with %d", join.ErrNoRoute, route, resp.Status)
 	}
 	if !succeeded(resp) {
 		err := errclass.MarkStatus(fmt.Errorf("the app responds to POST %s with %d", route, resp.Status), resp.Status)
@@ -322,9 +322,9 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	}
 	if responded {
 		response, err := resp.ReadAll(maxResponse)
-		return response, sessiondelivery.Explain(ctx, err)
+		return response, join.Explain(ctx, err)
 	}
-	return nil, sessiondelivery.Explain(ctx, resp.Discard())
+	return nil, join.Explain(ctx, resp.Discard())
 }
 
 // withReason adds the start of the app's response to the error of a failed event.

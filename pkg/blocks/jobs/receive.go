@@ -27,7 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -126,7 +126,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return nil
 	}
 	tracing.End(span, err)
-	if app.NotSent(err) || errors.Is(err, sessiondelivery.ErrNoAnswer) || err != nil && ctx.Err() != nil {
+	if app.NotSent(err) || errors.Is(err, join.ErrNoAnswer) || err != nil && ctx.Err() != nil {
 		if errors.Is(err, app.ErrUnreachable) && !errors.Is(err, errclass.AppAway) { // the app runs, so nothing else shows this
 			b.record(name, err)
 		}
@@ -174,14 +174,14 @@ func (b *Block) allowsRetry(ctx context.Context, name string) bool {
 // deliver calls send for the session of "dapr run --join" that receives all traffic, or else for the sidecar's own app.
 func (b *Block) deliver(ctx context.Context, name string, send func(context.Context) error) error {
 	if session := b.o.Sessions.Pick(); session != nil { // a job has no baggage
-		err := send(sessiondelivery.With(ctx, session))
-		if !errors.Is(err, sessiondelivery.ErrNoRoute) {
+		err := send(join.WithSession(ctx, session))
+		if !errors.Is(err, join.ErrNoRoute) {
 			return err
 		}
 		session.WarnNoRoute("jobs", fmt.Sprintf("jobs such as %.100q", name)) // each job may have a name of its own
 	}
 	if b.o.Sessions.IsHolder() {
-		ctx = sessiondelivery.With(ctx, nil)
+		ctx = join.WithSession(ctx, nil)
 	}
 	return send(ctx)
 }
@@ -200,15 +200,15 @@ func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsRespon
 func (b *Block) sendGRPC(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
 	md := metadata.MD{}
 	link.WriteMetadata(md)
-	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), sessiondelivery.App(ctx, b.o.App), &runtimev1.JobEventRequest{
+	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), join.AppOf(ctx, b.o.App), &runtimev1.JobEventRequest{
 		Name: name, Data: data, Method: "job/" + name, ContentType: data.GetTypeUrl(),
 		HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST},
 	})
 	switch {
 	case status.Code(err) != codes.NotFound:
-		return sessiondelivery.Explain(ctx, err)
-	case sessiondelivery.Session(ctx) != nil:
-		return sessiondelivery.ErrNoRoute
+		return join.Explain(ctx, err)
+	case join.SessionOf(ctx) != nil:
+		return join.ErrNoRoute
 	}
 	return fmt.Errorf("the app responds with %w: %w", errNotFound, err)
 }
@@ -217,14 +217,14 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	header := http.Header{"Content-Type": {"application/json"}}
 	link.WriteHeader(header)
 	path, body := "/job/"+name, httpBody(data)
-	res, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
+	res, err := join.AppOf(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
 	if err != nil {
-		return sessiondelivery.Explain(ctx, err)
+		return join.Explain(ctx, err)
 	}
 	defer res.Close()
 	switch {
-	case sessiondelivery.LacksRoute(ctx, res.Status):
-		return sessiondelivery.ErrNoRoute
+	case join.LacksRoute(ctx, res.Status):
+		return join.ErrNoRoute
 	case res.Status == http.StatusNotFound:
 		return fmt.Errorf("the app responds to POST %s with %w", path, errNotFound)
 	case res.Status == http.StatusMethodNotAllowed:
@@ -232,7 +232,7 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:
 		return fmt.Errorf("the app responds to POST %s with %d", path, res.Status)
 	}
-	return sessiondelivery.Explain(ctx, res.Discard())
+	return join.Explain(ctx, res.Discard())
 }
 
 // httpBody returns the data of a job for an HTTP app: a JSON value as JSON, a wrapped string or wrapped bytes

@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -153,7 +153,7 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		if err == nil {
 			return outcome{action: accept}
 		}
-		if to, ok := e.recipient.(sessionApp); ok && errors.Is(err, sessiondelivery.ErrNoRoute) {
+		if to, ok := e.recipient.(sessionApp); ok && errors.Is(err, join.ErrNoRoute) {
 			e.leaveToPod(to.session)
 			continue
 		}

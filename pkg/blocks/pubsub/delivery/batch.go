@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 )
 
 // orderedWait is how long a batch of an ordered subscription waits for more events. The wait is short, because the next
@@ -95,7 +94,7 @@ func (q *batcher) resize(br *broker.Broker, s *subscription.Subscription) {
 // send implements Sender.
 func (q *batcher) send(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error {
 	item := &entry{id: uuid.NewString(), event: e}
-	key := batchKey{path, e.Topic, sessiondelivery.Session(ctx), e.source}
+	key := batchKey{path, e.Topic, join.SessionOf(ctx), e.source}
 	b, first := q.add(s, key, item)
 	if !first {
 		select {

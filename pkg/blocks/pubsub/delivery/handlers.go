@@ -16,7 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 )
 
 // A Subscription file reaches all replicas at once, also those whose version of the app lacks its route. This file tells
@@ -35,7 +35,7 @@ const (
 func (e *event) sendToApp(ctx context.Context, s *subscription.Subscription, path string, arrival Arrival) error {
 	c := e.consumer
 	listedByApp := s.Type != subscription.Declared
-	if listedByApp || s.Internal || sessiondelivery.Session(ctx) != nil {
+	if listedByApp || s.Internal || join.SessionOf(ctx) != nil {
 		return c.send(ctx, s, path, arrival)
 	}
 	channel := c.manager.o.App

@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -56,8 +55,8 @@ func (e *event) leaveToPod(session *join.Session) {
 // sessionLacksTopic reports whether a gRPC app under "dapr run --join" has failed or dropped an event only because that
 // app does not subscribe to the topic. The response does not say so, so the app is asked for its subscriptions.
 func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err error, dropped bool) bool {
-	session := sessiondelivery.Session(ctx)
-	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
+	session := join.SessionOf(ctx)
+	suspect := dropped || join.MayLackRoute(ctx, err)
 	return session != nil && suspect && omitsTopic(ctx, session.App, s)
 }
 
@@ -74,11 +73,11 @@ func (sessionApp) logSaturated(*Consumer) {}
 // prepareCall addresses the call to the developer's app and drops the resiliency policies, because a breakpoint must
 // not run into a timeout or open the pod's circuit breaker.
 func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
-	return sessiondelivery.With(ctx, a.session), new(outbound.Target)
+	return join.WithSession(ctx, a.session), new(outbound.Target)
 }
 
 func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
-	sessiondelivery.Wait(ctx, a.session)
+	join.Wait(ctx, a.session)
 }
 
 // holderApp receives the events of a sidecar whose only app runs on a developer's machine, through "dapr run --join".
@@ -87,7 +86,7 @@ type holderApp struct{ ownApp }
 // prepareCall marks the call as one to a "dapr run --join" session. Such a call counts as a failure of the event only
 // if the developer's app has responded.
 func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
-	return sessiondelivery.With(ctx, nil), target
+	return join.WithSession(ctx, nil), target
 }
 
 // sessionSlots gives each "dapr run --join" session its own concurrency limit, so that an event at a breakpoint takes

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -47,7 +47,7 @@ func droppedByApp(err error) bool {
 // not get the event, or an app under "dapr run --join" has not responded. Such an attempt uses up no retry.
 func AppUnavailable(err error) bool {
 	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, events.ErrUnavailable) ||
-		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
+		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, join.ErrNoAnswer)
 }
 
 // statusToError converts the status in the app's response to an error: nil for SUCCESS or no status, errRetry for
@@ -73,7 +73,7 @@ func classifyCallError(ctx context.Context, err error) error {
 	if app.NotSent(err) {
 		err = fmt.Errorf("%w: %w", errAppUnavailable, err)
 	}
-	return sessiondelivery.Explain(ctx, err)
+	return join.Explain(ctx, err)
 }
 
 const (

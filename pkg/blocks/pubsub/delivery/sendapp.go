@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -66,14 +66,14 @@ func (a *appCaller) sendHTTP(ctx context.Context, s *subscription.Subscription, 
 // maxResponse bytes.
 func (a *appCaller) post(ctx context.Context, path string, header http.Header, contentType string, data []byte) ([]byte, error) {
 	header["Content-Type"] = []string{contentType}
-	resp, err := sessiondelivery.App(ctx, a.app).Invoke(ctx, app.RouteRequest(http.MethodPost, path, header, data))
+	resp, err := join.AppOf(ctx, a.app).Invoke(ctx, app.RouteRequest(http.MethodPost, path, header, data))
 	if err != nil {
 		return nil, classifyCallError(ctx, err)
 	}
 	defer resp.Close()
 	switch {
-	case sessiondelivery.LacksRoute(ctx, resp.Status):
-		return nil, fmt.Errorf("%w: POST %s responded with %d", sessiondelivery.ErrNoRoute, path, resp.Status)
+	case join.LacksRoute(ctx, resp.Status):
+		return nil, fmt.Errorf("%w: POST %s responded with %d", join.ErrNoRoute, path, resp.Status)
 	case resp.Status == http.StatusNotFound:
 		body := readErrorBody(resp)
 		return nil, withResponse(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
@@ -92,7 +92,7 @@ func (a *appCaller) post(ctx context.Context, path string, header http.Header, c
 		err = resp.Discard()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the app's response: %w", sessiondelivery.Explain(ctx, err))
+		return nil, fmt.Errorf("read the app's response: %w", join.Explain(ctx, err))
 	}
 	return body, nil
 }
@@ -100,12 +100,12 @@ func (a *appCaller) post(ctx context.Context, path string, header http.Header, c
 func (a *appCaller) sendGRPC(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error {
 	request := e.Request(s.PubsubName, path)
 	request.Topic = e.CallbackTopic()
-	response, err := app.Callback(withHeader(ctx, a.header(s, e.CloudEvent)), sessiondelivery.App(ctx, a.app), runtimev1.AppCallbackClient.OnTopicEvent, request)
+	response, err := app.Callback(withHeader(ctx, a.header(s, e.CloudEvent)), join.AppOf(ctx, a.app), runtimev1.AppCallbackClient.OnTopicEvent, request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w, or does not implement OnTopicEvent: %w", errNoHandler, sessiondelivery.Explain(ctx, err))
+		return fmt.Errorf("%w, or does not implement OnTopicEvent: %w", errNoHandler, join.Explain(ctx, err))
 	}
 	if sessionLacksTopic(ctx, s, err, response.GetStatus() == runtimev1.TopicEventResponse_DROP) {
-		return sessiondelivery.ErrNoRoute
+		return join.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)

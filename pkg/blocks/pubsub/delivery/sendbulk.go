@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
-	"github.com/hyperdapr/dapr/pkg/runtime/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/join"
 )
 
 // pubsubNameKey is the metadata key under which a bulk request tells the app the name of the pub/sub component.
@@ -82,12 +82,12 @@ func (a *appCaller) callGRPC(ctx context.Context, s *subscription.Subscription, 
 	for _, e := range entries {
 		request.Entries = append(request.Entries, e.message(s))
 	}
-	response, err := a.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.BatchHeader(s.PubsubName)), sessiondelivery.App(ctx, a.app), request)
+	response, err := a.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.BatchHeader(s.PubsubName)), join.AppOf(ctx, a.app), request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w, or does not implement OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errNoHandler, sessiondelivery.Explain(ctx, err))
+		return fmt.Errorf("%w, or does not implement OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errNoHandler, join.Explain(ctx, err))
 	}
 	if sessionLacksTopic(ctx, s, err, dropsAll(response)) {
-		return sessiondelivery.ErrNoRoute
+		return join.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)
