@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
 )
 
@@ -86,7 +85,7 @@ func (b *Block) sendsText(name string, req *contrib.InvokeRequest) bool {
 		return false
 	}
 	declared := output.ContentTypeOf(req)
-	return declared != "" && !jsontext.IsType(declared)
+	return declared != "" && !jsonbody.IsType(declared)
 }
 
 // forDrivers returns a JSON string in a form that is also a string of Go, and other data as it is. Many drivers

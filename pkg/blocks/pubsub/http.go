@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
 )
 
 // group and subscribeGroup are the names of the operations in the Configuration's
@@ -126,7 +125,7 @@ func (e *bulkEntry) data() ([]byte, error) {
 	}
 	var text string
 	if err := json.Unmarshal(e.Event, &text); err != nil {
-		if jsontext.IsType(e.ContentType) {
+		if jsonbody.IsType(e.ContentType) {
 			return e.Event, nil
 		}
 		return nil, errEntryType

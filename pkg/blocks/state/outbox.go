@@ -26,7 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
@@ -279,7 +279,7 @@ func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 	switch {
 	case !utf8.Valid(o.Value), contenttype.IsBinaryContentType(contentType):
 		event["data_base64"] = o.Value
-	case jsontext.IsType(contentType) && json.Valid(o.Value):
+	case jsonbody.IsType(contentType) && json.Valid(o.Value):
 		event["data"] = json.RawMessage(o.Value)
 	case o.JSON && json.Unmarshal(o.Value, &text) == nil:
 		event["data"] = text

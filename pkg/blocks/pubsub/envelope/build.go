@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 )
 
 // Options has the values that the sidecar, and not the publishing app, contributes to a CloudEvent.
@@ -86,7 +86,7 @@ func appendData(object []byte, e *Event) []byte {
 	if !utf8.Valid(e.Data) || contenttype.IsBinaryContentType(e.ContentType) || contenttype.IsCloudEventProtobuf(e.ContentType, e.Data) {
 		return appendMember(object, contrib.DataBase64Field, base64.StdEncoding.EncodeToString(e.Data))
 	}
-	if jsontext.IsType(e.ContentType) {
+	if jsonbody.IsType(e.ContentType) {
 		withData := bytes.NewBuffer(append(object, `"data":`...))
 		if err := json.Compact(withData, e.Data); err == nil {
 			return append(withData.Bytes(), ',')

@@ -3,7 +3,7 @@ package envelope
 import (
 	"bytes"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 )
 
 // MaxDepth is how deeply the objects and arrays of a CloudEvent may be nested. It is the limit of encoding/json, so a
@@ -19,7 +19,7 @@ func TooDeep(e *Event) bool {
 	if IsCloudEvent(e.ContentType) {
 		return nesting(e.Data) > MaxDepth
 	}
-	return jsontext.IsType(e.ContentType) && nesting(e.Data)+1 > MaxDepth
+	return jsonbody.IsType(e.ContentType) && nesting(e.Data)+1 > MaxDepth
 }
 
 // nesting returns the greatest depth of nested objects and arrays in JSON text, which need not be valid.

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 )
 
 // members yields the name and the raw value of each field of a JSON object, and nothing for other JSON values. The JSON
@@ -87,6 +87,6 @@ func appendMember(object []byte, name, value string) []byte {
 	object = append(object, '"')
 	object = append(object, name...)
 	object = append(object, `":`...)
-	object = jsontext.AppendString(object, value)
+	object = jsonbody.AppendString(object, value)
 	return append(object, ',')
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
 )
 
@@ -156,7 +156,7 @@ func (e *CloudEvent) Data() []byte {
 	inner := unquote(data)
 	// For JSON types other than application/json, such as application/problem+json, some publishers put the JSON into a
 	// string. So a string that holds an object or an array is unquoted, as is the string of any non-JSON type.
-	if !jsontext.IsType(contentType) || isObjectOrArray(inner) {
+	if !jsonbody.IsType(contentType) || isObjectOrArray(inner) {
 		return inner
 	}
 	return data

@@ -10,7 +10,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 )
 
 func TestCloudEventsInBinaryMode(t *testing.T) {
@@ -58,7 +58,7 @@ func FuzzData(f *testing.F) {
 	f.Fuzz(func(t *testing.T, contentType string, data []byte) {
 		var compact bytes.Buffer
 		changes := utf8.Valid(data) && (json.Compact(&compact, data) != nil || !bytes.Equal(compact.Bytes(), data) || bytes.HasPrefix(data, []byte(`"`)) && bytes.ContainsAny(data, `{[\`))
-		if IsCloudEvent(contentType) || jsontext.IsType(contentType) && changes {
+		if IsCloudEvent(contentType) || jsonbody.IsType(contentType) && changes {
 			t.Skip("JSON is kept as a value")
 		}
 		body, err := New(&Event{Data: data, ContentType: contentType}, Options{AppID: "app", Topic: "t"})

@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 )
 
 // RawMetadata returns the metadata for a rawPayload publish. No CloudEvent carries the trace context and the baggage,
@@ -48,7 +48,7 @@ func wrap(m *contrib.NewMessage, messageID, pubsub, topic string, raw bool) ([]b
 	}
 	if contentType := m.Metadata["content-type"]; contentType != "" && m.Metadata["ce_specversion"] != "" {
 		event[contrib.DataContentTypeField] = contentType
-		if jsontext.IsType(contentType) && utf8.Valid(m.Data) && json.Valid(m.Data) {
+		if jsonbody.IsType(contentType) && utf8.Valid(m.Data) && json.Valid(m.Data) {
 			delete(event, contrib.DataBase64Field)
 			event[contrib.DataField] = json.RawMessage(m.Data)
 		}

@@ -1,8 +1,9 @@
-// Package jsontext writes JSON strings without reflection. It is for code that runs with every
-// event or call.
-package jsontext
+package jsonbody
 
 import "encoding/json"
+
+// This file writes JSON strings without reflection. It is for code that runs with every
+// event or call.
 
 // AppendString appends the text to b as a JSON string.
 func AppendString(b []byte, text string) []byte {
