@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/resource/valuecheck"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/garbage"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 	"github.com/hyperdapr/dapr/pkg/sidecar/dryopen"
 	"github.com/hyperdapr/dapr/pkg/sidecar/health"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
@@ -51,7 +51,7 @@ func Main(ctx context.Context, args []string, env LookupEnv, stdout, stderr io.W
 	}
 
 	if _, given := env("GOGC"); !given {
-		ctx = garbage.Pace(ctx, debug.SetGCPercent)
+		ctx = memory.Pace(ctx, debug.SetGCPercent)
 	}
 	outputs, err := o.logs.Open(stdout, stderr)
 	if err != nil {

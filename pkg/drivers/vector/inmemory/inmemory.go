@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/garbage"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 // queueShare divides maxMemory, to give the memory that queued writes may take.
@@ -25,7 +25,7 @@ const collectionBytes = 300
 type store struct {
 	log   *slog.Logger
 	limit exact.Limit
-	pacer *garbage.Pacer
+	pacer *memory.Pacer
 	queue *retrieval.WriteQueue // nil without indexingDelay
 
 	mu          sync.RWMutex // a query does not hold it while it scans
@@ -48,7 +48,7 @@ func (*store) GetComponentMetadata() metadata.MetadataMap {
 }
 
 func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
-	s.pacer = garbage.PacerOf(ctx)
+	s.pacer = memory.PacerOf(ctx)
 	maxMemory, _ := settings.GetProperty("maxMemory")
 	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
 		return err

@@ -6,13 +6,13 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/garbage"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 // A cache has the replicas of a store. Each keeps deleted records until its next query, so together they can be larger
 // than the file's records, which maxMemory limits. The cache drops replicas to stay within that limit too.
 type cache struct {
-	pacer *garbage.Pacer
+	pacer *memory.Pacer
 
 	mu     sync.Mutex
 	byName map[string]*replica

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/exact"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/garbage"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 // Each write raises the revision of its collection, marks its records with that, and adds a row to vector_writes. A
@@ -67,7 +67,7 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 	if s.file, err = sqlitefile.New(ctx, settings, format); err != nil {
 		return err
 	}
-	s.replicas.pacer = garbage.PacerOf(ctx)
+	s.replicas.pacer = memory.PacerOf(ctx)
 	s.sweeper = retrieval.StartSweeper(ctx, s.log, "free the space of deleted vectors", s.sweep)
 	return nil
 }

@@ -1,7 +1,4 @@
-// Package garbage sets how far the sidecar's heap may grow between two collections. A store that keeps its records in
-// memory reports their size, because a percentage that suits a small heap would triple them. The driver reaches the
-// sidecar through the context with which it is opened.
-package garbage
+package memory
 
 import (
 	"context"
@@ -10,9 +7,13 @@ import (
 	"sync/atomic"
 )
 
+// This file sets how far the sidecar's heap may grow between two collections. A store that keeps its records in
+// memory reports their size, because a percentage that suits a small heap would triple them. The driver reaches the
+// sidecar through the context with which it is opened.
+
 const (
-	// DefaultPercent is high because the heap of a sidecar is so small that Go would collect it after every 3 MB.
-	DefaultPercent = 200
+	// DefaultGCPercent is high because the heap of a sidecar is so small that Go would collect it after every 3 MB.
+	DefaultGCPercent = 200
 	// A larger heap, such as that of 100,000 active actors, grows by usualBytes or largePercent, whichever is more.
 	usualBytes   = 48 << 20
 	largePercent = 50
@@ -25,8 +26,8 @@ const (
 // value as the records' share rises to a half.
 func percent(live, records int64) int {
 	live = max(live, 1)
-	highest := min(DefaultPercent, max(100*usualBytes/live, largePercent))
-	return int(min(highest, max(DefaultPercent*(live-2*records)/live, leastPercent, 100*leastBytes/live)))
+	highest := min(DefaultGCPercent, max(100*usualBytes/live, largePercent))
+	return int(min(highest, max(DefaultGCPercent*(live-2*records)/live, leastPercent, 100*leastBytes/live)))
 }
 
 // Pacer adjusts the percentage after each collection. A nil Pacer does nothing.
@@ -39,9 +40,9 @@ type pacerKey struct{}
 
 // Pace sets the default percentage with set, which is debug.SetGCPercent. It returns the context for opening components.
 func Pace(ctx context.Context, set func(percent int) int) context.Context {
-	set(DefaultPercent)
+	set(DefaultGCPercent)
 	p := &Pacer{set: set}
-	p.afterCollection(DefaultPercent, 0)
+	p.afterCollection(DefaultGCPercent, 0)
 	return context.WithValue(ctx, pacerKey{}, p)
 }
 

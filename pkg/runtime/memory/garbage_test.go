@@ -1,4 +1,4 @@
-package garbage_test
+package memory_test
 
 import (
 	"runtime"
@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/garbage"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func TestALargeHeapAndRecordsLowerThePercentage(t *testing.T) {
 	var percent atomic.Int64
-	pacer := garbage.PacerOf(garbage.Pace(t.Context(), func(p int) int { return int(percent.Swap(int64(p))) }))
+	pacer := memory.PacerOf(memory.Pace(t.Context(), func(p int) int { return int(percent.Swap(int64(p))) }))
 	require.EqualValues(t, 200, percent.Load())
 	becomes := func(want int64) {
 		t.Helper()
