@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/saturation"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 const (
@@ -73,7 +73,7 @@ type Queue struct {
 	overtakingUntil time.Time
 	overtakeAfter   time.Duration
 
-	stats saturation.Stats
+	stats memory.SaturationStats
 }
 
 // Call has the time limits of a call.

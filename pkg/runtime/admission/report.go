@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/saturation"
+	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 )
 
 // describeQueue returns a predicate of the component for messages. The caller holds q.mu.
@@ -53,7 +53,9 @@ func (l *Load) Symptoms(context.Context) []symptom.Symptom {
 }
 
 // Describe implements prometheus.Collector.
-func (l *Load) Describe(descriptions chan<- *prometheus.Desc) { saturation.Describe(descriptions) }
+func (l *Load) Describe(descriptions chan<- *prometheus.Desc) {
+	memory.DescribeSaturation(descriptions)
+}
 
 // Collect implements prometheus.Collector.
 func (l *Load) Collect(metrics chan<- prometheus.Metric) {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/memory/budget"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/saturation"
 )
 
 // LargeBody is the size in bytes from which a request or a response waits for its share. A smaller one takes about as
@@ -44,7 +43,7 @@ type Pool struct {
 	// expected are the bytes that requests will soon allocate outside their shares.
 	expected int64
 	byTarget map[string]int64
-	stats    saturation.Stats
+	stats    SaturationStats
 	// lastKind is the kind of the request that has last begun to wait.
 	lastKind string
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/memory/saturation"
 )
 
 // beginWait counts a request of a kind as waiting, until end is called once.
@@ -45,7 +44,7 @@ func (p *Pool) Symptoms() []symptom.Symptom {
 func (p *Pool) Metrics() []prometheus.Metric {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.stats == (saturation.Stats{}) {
+	if p.stats == (SaturationStats{}) {
 		return nil
 	}
 	return p.stats.Metrics(symptom.Memory, 0)

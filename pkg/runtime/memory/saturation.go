@@ -1,5 +1,4 @@
-// Package saturation reports the waits and refusals at a component, or for the sidecar's memory, as metrics and as a symptom.
-package saturation
+package memory
 
 import (
 	"time"
@@ -8,6 +7,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
+
+// This file reports the waits and refusals at a component, or for the sidecar's memory, as metrics and as a symptom.
 
 // keepRefusals is how long a refusal stays a symptom.
 const keepRefusals = time.Minute
@@ -23,15 +24,15 @@ func describe(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, []string{"component"}, nil)
 }
 
-// Describe sends the descriptions of the metrics that Stats.Metrics returns.
-func Describe(descriptions chan<- *prometheus.Desc) {
+// DescribeSaturation sends the descriptions of the metrics that SaturationStats.Metrics returns.
+func DescribeSaturation(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{inFlightMetric, waitingMetric, waitedMetric, refusedMetric} {
 		descriptions <- d
 	}
 }
 
-// Stats counts the waits and refusals at one resource. The zero value has none. Its owner must synchronize all calls.
-type Stats struct {
+// SaturationStats counts the waits and refusals at one resource. The zero value has none. Its owner must synchronize all calls.
+type SaturationStats struct {
 	waiting, refused int
 	waited           time.Duration
 	// recent describes the refusals since the last pause of keepRefusals.
@@ -40,12 +41,12 @@ type Stats struct {
 	fullSince, lastFull time.Time
 }
 
-func (s *Stats) isFull(now time.Time) bool {
+func (s *SaturationStats) isFull(now time.Time) bool {
 	return s.waiting > 0 || now.Sub(s.lastFull) < time.Second
 }
 
 // BeginWait counts a call as waiting until EndWait.
-func (s *Stats) BeginWait(now time.Time) {
+func (s *SaturationStats) BeginWait(now time.Time) {
 	if !s.isFull(now) {
 		s.fullSince = now
 	}
@@ -53,7 +54,7 @@ func (s *Stats) BeginWait(now time.Time) {
 }
 
 // EndWait ends the wait of a call, whether or not the call goes on.
-func (s *Stats) EndWait(began, now time.Time) {
+func (s *SaturationStats) EndWait(began, now time.Time) {
 	s.waiting--
 	s.waited += now.Sub(began)
 	s.lastFull = now
@@ -61,7 +62,7 @@ func (s *Stats) EndWait(began, now time.Time) {
 
 // Refuse counts a refusal. reason is a clause, such as "it has 4 calls in flight". isFirst says that there was no other
 // refusal for a minute, so that this one is worth a warning.
-func (s *Stats) Refuse(reason string, now time.Time) (isFirst bool) {
+func (s *SaturationStats) Refuse(reason string, now time.Time) (isFirst bool) {
 	if now.Sub(s.recent.Last) > keepRefusals {
 		s.recent = symptom.Symptom{Since: now}
 	}
@@ -74,7 +75,7 @@ func (s *Stats) Refuse(reason string, now time.Time) (isFirst bool) {
 
 // Symptoms returns one symptom if a request was refused lately, or if calls have been waiting for long. whyLate is a
 // clause for the second case.
-func (s *Stats) Symptoms(name, whyLate string, now time.Time) []symptom.Symptom {
+func (s *SaturationStats) Symptoms(name, whyLate string, now time.Time) []symptom.Symptom {
 	found := s.recent
 	if now.Sub(found.Last) > keepRefusals {
 		if !s.isFull(now) || now.Sub(s.fullSince) < symptom.Patience {
@@ -87,7 +88,7 @@ func (s *Stats) Symptoms(name, whyLate string, now time.Time) []symptom.Symptom 
 }
 
 // Metrics returns the current values, with name as the label "component".
-func (s *Stats) Metrics(name string, inFlight int) []prometheus.Metric {
+func (s *SaturationStats) Metrics(name string, inFlight int) []prometheus.Metric {
 	return []prometheus.Metric{
 		prometheus.MustNewConstMetric(inFlightMetric, prometheus.GaugeValue, float64(inFlight), name),
 		prometheus.MustNewConstMetric(waitingMetric, prometheus.GaugeValue, float64(s.waiting), name),
