@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/proto119"
-	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
 // Methods returns the gRPC methods.
@@ -138,7 +138,7 @@ func (r rpc) UnregisterActorTimer(ctx context.Context, in *runtimev1.UnregisterA
 func (r rpc) RegisterActorReminder(ctx context.Context, in *runtimev1.RegisterActorReminderRequest) (*emptypb.Empty, error) {
 	alarm := Alarm{Actor: refIn(in), Name: in.GetName(), DueTime: in.GetDueTime(), Period: in.GetPeriod(), TTL: in.GetTtl(), Data: packBytes(in.GetData())}
 	var err error
-	if alarm.CollapseMissed, err = joboptions.CollapseRequested(ctx); err != nil {
+	if alarm.CollapseMissed, err = schedulerclient.CollapseRequested(ctx); err != nil {
 		return nil, err
 	}
 	return new(emptypb.Empty), r.block.CreateReminder(ctx, alarm, in.GetFailurePolicy(), in.Overwrite == nil || in.GetOverwrite())
@@ -150,7 +150,7 @@ func (r rpc) GetActorReminder(ctx context.Context, in *runtimev1.GetActorReminde
 	if err != nil {
 		return nil, err
 	}
-	joboptions.ReportCollapse(ctx, a.CollapseMissed)
+	schedulerclient.ReportCollapse(ctx, a.CollapseMissed)
 	return &runtimev1.GetActorReminderResponse{
 		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: protofield.Optional(a.DueTime), Period: protofield.Optional(a.Period), Ttl: protofield.Optional(a.TTL), Data: a.Data,
 	}, nil

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
 // group is the name of the operations in spec.api of the Configuration. errorCategory is the label of
@@ -138,7 +138,7 @@ func (t times) alarm(r *http.Request) Alarm {
 
 // policyIn returns the failure policy in the body of a request, or nil.
 func policyIn(body []byte) (*commonv1.JobFailurePolicy, error) {
-	body, err := joboptions.NormalizeFailurePolicy(body)
+	body, err := schedulerclient.NormalizeFailurePolicy(body)
 	if err != nil {
 		return nil, err
 	}

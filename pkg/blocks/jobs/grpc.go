@@ -6,7 +6,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
 // Methods returns the gRPC methods.
@@ -25,7 +25,7 @@ type rpc struct {
 
 // ScheduleJob implements runtimev1.DaprServer.
 func (r rpc) ScheduleJob(ctx context.Context, in *runtimev1.ScheduleJobRequest) (*runtimev1.ScheduleJobResponse, error) {
-	collapses, err := joboptions.CollapseRequested(ctx)
+	collapses, err := schedulerclient.CollapseRequested(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (r rpc) ScheduleJob(ctx context.Context, in *runtimev1.ScheduleJobRequest) 
 // GetJob implements runtimev1.DaprServer.
 func (r rpc) GetJob(ctx context.Context, in *runtimev1.GetJobRequest) (*runtimev1.GetJobResponse, error) {
 	job, err := r.block.Get(ctx, in.GetName())
-	joboptions.ReportCollapse(ctx, job.CollapseMissed)
+	schedulerclient.ReportCollapse(ctx, job.CollapseMissed)
 	return &runtimev1.GetJobResponse{Job: job.Job}, err
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
 const (
@@ -57,7 +57,7 @@ func (b *Block) schedule(w http.ResponseWriter, r *http.Request) error {
 		ours ownFields
 	)
 	if err := httpapi.DecodeJSON(r, scheduleForm.Of(&ours), func(body []byte) error {
-		body, err := joboptions.NormalizeFailurePolicy(body)
+		body, err := schedulerclient.NormalizeFailurePolicy(body)
 		if err != nil {
 			return err
 		}

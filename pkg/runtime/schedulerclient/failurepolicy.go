@@ -1,4 +1,4 @@
-package joboptions
+package schedulerclient
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package joboptions_test
+package schedulerclient_test
 
 import (
 	"encoding/json"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
 func request(name, interval string) string {
@@ -18,12 +18,12 @@ func TestNormalize(t *testing.T) {
 		`"1m"`: `"60s"`, `"500ms"`: `"0.500s"`, `"0h0m5s0ms0μs"`: `"5s"`, `"P1D"`: `"86400s"`, `"99999999999s"`: `"99999999999s"`, `null`: `null`, `5`: `5`,
 	} {
 		for _, name := range []string{"failurePolicy", "failure_policy"} {
-			got, err := joboptions.NormalizeFailurePolicy([]byte(request(name, given)))
+			got, err := schedulerclient.NormalizeFailurePolicy([]byte(request(name, given)))
 			require.NoError(t, err)
 			require.Equal(t, request(name, want), string(got))
 		}
 	}
-	_, err := joboptions.NormalizeFailurePolicy([]byte(request("failurePolicy", `"soon"`)))
+	_, err := schedulerclient.NormalizeFailurePolicy([]byte(request("failurePolicy", `"soon"`)))
 	require.ErrorContains(t, err, `failurePolicy.constant.interval: "soon" is not a duration`)
 }
 
@@ -31,7 +31,7 @@ func FuzzNormalize(f *testing.F) {
 	f.Add(request("failurePolicy", `"1m"`))
 	f.Add(`{"failure_policy":{"constant":[]}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		if got, err := joboptions.NormalizeFailurePolicy([]byte(body)); err == nil {
+		if got, err := schedulerclient.NormalizeFailurePolicy([]byte(body)); err == nil {
 			require.Equal(t, json.Valid([]byte(body)), json.Valid(got))
 		}
 	})

@@ -1,6 +1,4 @@
-// Package joboptions reads the options of jobs and reminders that Dapr's messages cannot carry: collapseMissed over
-// gRPC, and any duration as the interval of a failure policy, where protobuf's JSON has only seconds.
-package joboptions
+package schedulerclient
 
 import (
 	"context"
@@ -13,6 +11,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 )
+
+// This file reads the options of jobs and reminders that Dapr's messages cannot carry: collapseMissed over
+// gRPC, and any duration as the interval of a failure policy, where protobuf's JSON has only seconds.
 
 const collapseKey = "dapr-collapse-missed"
 
