@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // serveTest serves the internal routes of "dapr test", if the sidecar is in its world.
@@ -52,7 +52,7 @@ func (s *Sidecar) attachMock(ctx context.Context, r resource.Resource, env *reso
 	if s.test == nil {
 		return ctx
 	}
-	return testmock.Attach(ctx, r.Head().Metadata.Annotations, env)
+	return testhooks.AttachMock(ctx, r.Head().Metadata.Annotations, env)
 }
 
 // readinessProber reports a sidecar that may not know yet which events wait for it.

@@ -17,19 +17,19 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 const retryAfterHeader = "retry-after"
 
 // openDriver returns the driver of a component. Under "dapr test", that may be a mock, or have a recorder.
 func (b *Block) openDriver(ctx context.Context, spec component.Spec, connect func(contrib.Conversation, contribmetadata.Base) error) (contrib.Conversation, error) {
-	if client := testmock.Mock(ctx); client != nil {
+	if client := testhooks.Mock(ctx); client != nil {
 		name, _ := spec.Property("model")
 		return &mockedModel{client: client, name: name}, nil
 	}
 	driver, err := component.Open(&Drivers, spec, b.log, "conversation component", connect)
-	if client := testmock.Recorder(ctx); client != nil && err == nil {
+	if client := testhooks.Recorder(ctx); client != nil && err == nil {
 		return &recordedModel{driver, client}, nil
 	}
 	return driver, err
@@ -38,7 +38,7 @@ func (b *Block) openDriver(ctx context.Context, spec component.Spec, connect fun
 // mockedModel is the driver of a model that is mocked or replayed.
 type mockedModel struct {
 	contrib.Conversation // nil: the block calls only the methods below
-	client               *testmock.Client
+	client               *testhooks.MockClient
 	name                 string
 }
 
@@ -93,7 +93,7 @@ func (e mockedError) RetryAfter() time.Duration { return e.pause }
 // recordedModel is a real driver whose calls are recorded.
 type recordedModel struct {
 	contrib.Conversation
-	client *testmock.Client
+	client *testhooks.MockClient
 }
 
 // Converse implements contrib.Conversation.

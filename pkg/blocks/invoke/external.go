@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/urlquery"
 )
 
@@ -37,7 +37,7 @@ type endpoint struct {
 	header    http.Header
 	transport *http.Transport
 	// recorder is nil unless "dapr test" records the endpoint.
-	recorder *testmock.Client
+	recorder *testhooks.MockClient
 }
 
 // Close implements io.Closer.
@@ -52,7 +52,7 @@ func (b *Block) OpenEndpoint(ctx context.Context, e Endpoint) error {
 	return b.endpoints.Put(ctx, e.Name, func(context.Context) (*endpoint, error) {
 		open, err := newEndpoint(e)
 		if err == nil {
-			open.recorder = testmock.Recorder(ctx)
+			open.recorder = testhooks.Recorder(ctx)
 		}
 		return open, err
 	})

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/mcp/mcpclient"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
@@ -45,7 +45,7 @@ type connection struct {
 	*mcpclient.Client
 	users sync.WaitGroup
 	// recorder is nil unless "dapr test" records the server.
-	recorder *testmock.Client
+	recorder *testhooks.MockClient
 }
 
 var (
@@ -94,7 +94,7 @@ func (s *Servers) Open(ctx context.Context, server *resource.MCPServer, o mcpcli
 	o.Log = o.Log.With(slog.String("server", server.Name()))
 	client, err := mcpclient.Connect(ctx, server.Server.Endpoint, o)
 	if err == nil {
-		c := &connection{Client: client, recorder: testmock.Recorder(ctx)}
+		c := &connection{Client: client, recorder: testhooks.Recorder(ctx)}
 		if c.recorder != nil { // a replay needs the tools also if no workflow lists them
 			c.recorder.RecordTool(ctx, "", nil, c.Tools(ctx))
 		}

@@ -1,6 +1,4 @@
-// Package testmock connects a resource of a sidecar to "dapr test", which responds in place of a model, or records
-// the calls of a model, an MCP server or an HTTPEndpoint.
-package testmock
+package testhooks
 
 import (
 	"bytes"
@@ -18,11 +16,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
+// This file connects a resource of a sidecar to "dapr test", which responds in place of a model, or records
+// the calls of a model, an MCP server or an HTTPEndpoint.
+
 // recordTimeout limits the time in which "dapr test" takes an exchange.
 const recordTimeout = 30 * time.Second
 
-// Client is the connection of one resource. It is safe for concurrent use.
-type Client struct {
+// MockClient is the connection of one resource. It is safe for concurrent use.
+type MockClient struct {
 	url, token string
 	records    bool
 	transport  http.Transport
@@ -33,11 +34,11 @@ type Client struct {
 
 type clientKey struct{}
 
-// Attach returns a context with the Client of a resource, if its annotations ask for one. It then changes env, so
-// that the Client learns the secrets that a recording must not have.
-func Attach(ctx context.Context, annotations map[string]string, env *resource.Env) context.Context {
+// AttachMock returns a context with the MockClient of a resource, if its annotations ask for one. It then changes env, so
+// that the MockClient learns the secrets that a recording must not have.
+func AttachMock(ctx context.Context, annotations map[string]string, env *resource.Env) context.Context {
 	record := annotations[testapi.RecordAnnotation]
-	c := &Client{url: cmp.Or(record, annotations[testapi.AskAnnotation]), token: annotations[testapi.TokenAnnotation], records: record != ""}
+	c := &MockClient{url: cmp.Or(record, annotations[testapi.AskAnnotation]), token: annotations[testapi.TokenAnnotation], records: record != ""}
 	if c.url == "" {
 		return ctx
 	}
@@ -56,21 +57,21 @@ func Attach(ctx context.Context, annotations map[string]string, env *resource.En
 	return context.WithValue(ctx, clientKey{}, c)
 }
 
-// Mock returns the Client of a resource that is mocked or replayed, or else nil.
-func Mock(ctx context.Context) *Client { return clientOf(ctx, false) }
+// Mock returns the MockClient of a resource that is mocked or replayed, or else nil.
+func Mock(ctx context.Context) *MockClient { return clientOf(ctx, false) }
 
-// Recorder returns the Client of a resource that is recorded, or else nil.
-func Recorder(ctx context.Context) *Client { return clientOf(ctx, true) }
+// Recorder returns the MockClient of a resource that is recorded, or else nil.
+func Recorder(ctx context.Context) *MockClient { return clientOf(ctx, true) }
 
-func clientOf(ctx context.Context, records bool) *Client {
-	if c, _ := ctx.Value(clientKey{}).(*Client); c != nil && c.records == records {
+func clientOf(ctx context.Context, records bool) *MockClient {
+	if c, _ := ctx.Value(clientKey{}).(*MockClient); c != nil && c.records == records {
 		return c
 	}
 	return nil
 }
 
 // Ask returns the answer of the mock.
-func (c *Client) Ask(ctx context.Context, q testapi.Question) (testapi.Response, error) {
+func (c *MockClient) Ask(ctx context.Context, q testapi.Question) (testapi.Response, error) {
 	var body bytes.Buffer
 	if err := gob.NewEncoder(&body).Encode(q); err != nil {
 		return testapi.Response{}, err
@@ -79,7 +80,7 @@ func (c *Client) Ask(ctx context.Context, q testapi.Question) (testapi.Response,
 }
 
 // Record passes an exchange to the recording. It counts as lost if ctx has ended, because the response is not the server's.
-func (c *Client) Record(ctx context.Context, x testapi.Exchange) {
+func (c *MockClient) Record(ctx context.Context, x testapi.Exchange) {
 	if ctx.Err() != nil {
 		x.Lost = "its caller has stopped waiting for the response"
 	}
@@ -95,7 +96,7 @@ func (c *Client) Record(ctx context.Context, x testapi.Exchange) {
 }
 
 // RecordTool records the result of an MCP server's tool, or for "" the list of its tools. It does nothing if c is nil.
-func (c *Client) RecordTool(ctx context.Context, tool string, arguments, result json.RawMessage) {
+func (c *MockClient) RecordTool(ctx context.Context, tool string, arguments, result json.RawMessage) {
 	if c == nil {
 		return
 	}
@@ -106,7 +107,7 @@ func (c *Client) RecordTool(ctx context.Context, tool string, arguments, result 
 	c.Record(ctx, testapi.Exchange{Question: q, Response: testapi.Response{Body: string(result)}})
 }
 
-func (c *Client) post(ctx context.Context, body *bytes.Buffer) (response testapi.Response, _ error) {
+func (c *MockClient) post(ctx context.Context, body *bytes.Buffer) (response testapi.Response, _ error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, body)
 	if err != nil {
 		return response, err

@@ -1,4 +1,4 @@
-package testmock
+package testhooks
 
 import (
 	"bytes"
@@ -12,12 +12,12 @@ import (
 
 // Transport returns a transport that records the calls of an HTTPEndpoint, whose base URL has basePath. It passes a
 // body on only when that is complete, or too large for a recording.
-func (c *Client) Transport(next http.RoundTripper, basePath string) http.RoundTripper {
+func (c *MockClient) Transport(next http.RoundTripper, basePath string) http.RoundTripper {
 	return &transport{c, next, strings.TrimSuffix(basePath, "/") + "/"}
 }
 
 type transport struct {
-	client *Client
+	client *MockClient
 	next   http.RoundTripper
 	prefix string
 }
