@@ -17,7 +17,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
 )
 
 // Invoke calls the method req.Path of an actor on any sidecar. req has no Body, and neither has the response. Invoke
@@ -155,7 +154,7 @@ func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, er
 	needsSpan := c.Caller.Remote && h.o.Tracer.On()
 	if needsSpan || caller.Parent == "" {
 		_, link, span := h.o.Tracer.Start(ctx, trace.SpanKindServer, spanName(c.Actor, spanMethod(c)), caller, spanAttributes(c.Actor)...)
-		link.State = turntrace.With(link.State, c.Request.Header.Get(host.TurnHeader))
+		link.State = tracing.WithTurn(link.State, c.Request.Header.Get(host.TurnHeader))
 		link.WriteHeader(c.Request.Header)
 		defer func() {
 			if errors.Is(err, host.ErrSkipped) {

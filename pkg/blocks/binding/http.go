@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 // group is the name of the operations in the Configuration's spec.api.
@@ -113,7 +113,7 @@ func withTrace(metadata map[string]string, get func(string) string) map[string]s
 	for _, name := range []string{"traceparent", "tracestate", "baggage"} {
 		value := get(name)
 		if name == "tracestate" {
-			value = turntrace.Without(value)
+			value = tracing.WithoutTurn(value)
 		}
 		if value != "" {
 			if metadata == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 // Event is what an app publishes: Data, with its ContentType, Metadata, Trace and Baggage.
@@ -105,7 +105,7 @@ func (b *Block) encode(br *broker.Broker, topic string, e *Event, due time.Time)
 	if err != nil {
 		return nil, errMetadata(br.Name, e.Metadata[contribmetadata.RawPayloadKey], err)
 	}
-	e.Trace.State = turntrace.Without(e.Trace.State)
+	e.Trace.State = tracing.WithoutTurn(e.Trace.State)
 	if raw {
 		e.Metadata = envelope.RawMetadata(e)
 		return e.Data, nil

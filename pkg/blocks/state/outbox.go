@@ -29,7 +29,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -257,7 +256,7 @@ var anyCaseFields = []string{"id", "source", "type", "subject", "traceid", "trac
 func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 	event := map[string]any{"source": b.appID, "time": testhooks.Now(b.hooks).Format(time.RFC3339)}
 	if link.Parent != "" {
-		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, turntrace.Without(link.State)
+		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, tracing.WithoutTurn(link.State)
 	}
 	for name, value := range o.Metadata {
 		field, overrides := events.OverriddenField(name)

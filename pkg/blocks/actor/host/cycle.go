@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 // The app gets the name of each turn. If it passes that on to a call which it makes, its sidecar sends the chain
@@ -49,7 +49,7 @@ func (h *Host) setChain(header http.Header) {
 	name, mark := get(header, TurnHeader), ""
 	delete(header, TurnHeader)
 	if name == "" {
-		name, mark = turntrace.Name(header[traceState]), traced
+		name, mark = tracing.TurnName(header[traceState]), traced
 	}
 	if name == "" || len(name) > maxTurnName {
 		return
@@ -70,7 +70,7 @@ func announce(header http.Header, name string) {
 	delete(header, chainHeader)
 	header[TurnHeader] = []string{name}
 	if get(header, "Traceparent") != "" {
-		header[traceState] = []string{turntrace.With(strings.Join(header[traceState], ","), name)}
+		header[traceState] = []string{tracing.WithTurn(strings.Join(header[traceState], ","), name)}
 	}
 }
 

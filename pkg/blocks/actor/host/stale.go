@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -58,7 +58,7 @@ type turnKey struct{}
 // tracestate. A transaction fails with fenced.ErrLost if they name a turn of an earlier activation, or a turn without a
 // response that a later one has followed.
 func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
-	name := turntrace.Name(tracestate)
+	name := tracing.TurnName(tracestate)
 	if len(turn) > 0 {
 		name = turn[0]
 	}

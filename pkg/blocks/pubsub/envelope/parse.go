@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 // CloudEvent is a message received from a broker, together with the CloudEvent JSON that a subscriber gets for it.
@@ -86,7 +86,7 @@ func (e *CloudEvent) readFields() {
 	// If an actor has published the event, tracestate may name the actor's turn, that is, the method call that was
 	// running. The name is removed, so that the subscriber's requests are not taken for part of that turn. It is only
 	// present if an older sidecar or the app itself has built the CloudEvent.
-	e.Trace.State = turntrace.Without(cmp.Or(e.Trace.State, m.Metadata[TraceStateKey]))
+	e.Trace.State = tracing.WithoutTurn(cmp.Or(e.Trace.State, m.Metadata[TraceStateKey]))
 	e.Baggage = joinapi.Carry(m.Metadata[BaggageKey], cmp.Or(e.Baggage, m.Metadata[BaggageKey]))
 }
 

@@ -24,7 +24,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing/turntrace"
 )
 
 // Options configure an Observer. Metrics is required.
@@ -74,12 +73,12 @@ func (o *Observer) Operation(name string, began time.Time, err error) {
 // Creating begins the span that creates an instance, and puts it into the request. Call end with the result.
 func (o *Observer) Creating(ctx context.Context, req *protos.CreateInstanceRequest) (end func(error)) {
 	if state := req.GetParentTraceContext().GetTraceState(); state != nil {
-		state.Value = turntrace.Without(state.GetValue())
+		state.Value = tracing.WithoutTurn(state.GetValue())
 	}
 	caller := linkOf(req.GetParentTraceContext())
 	if caller.Parent == "" {
 		caller = tracing.FromContext(ctx)
-		caller.State = turntrace.Without(caller.State)
+		caller.State = tracing.WithoutTurn(caller.State)
 	}
 	if o == nil || !o.o.Tracer.On() {
 		if caller.Sampled() { // the app traces by itself; the sidecar's own IDs are not sampled

@@ -1,23 +1,24 @@
-// Package turntrace carries the name of an actor's turn in the W3C header tracestate. Tracing libraries and ASP.NET Core
+package tracing
+
+import "strings"
+
+// This file carries the name of an actor's turn in the W3C header tracestate. Tracing libraries and ASP.NET Core
 // forward that header by themselves, so the sidecar learns from which turn a request comes without help from an SDK.
 //
 // The name shows the origin of a request, but not that the turn waits for it. Blocks that store work for later, such as
 // an event or a workflow, therefore remove the name.
-package turntrace
-
-import "strings"
 
 const (
-	prefix = "dapr-turn="
+	turnPrefix = "dapr-turn="
 	// maxMembers is the limit of the W3C's format.
 	maxMembers = 32
 )
 
-// Name returns the name of a turn in the values of the header tracestate, or "".
-func Name(values []string) string {
+// TurnName returns the name of a turn in the values of the header tracestate, or "".
+func TurnName(values []string) string {
 	for _, state := range values {
 		for member := range strings.SplitSeq(state, ",") {
-			if name, ok := strings.CutPrefix(strings.TrimSpace(member), prefix); ok {
+			if name, ok := strings.CutPrefix(strings.TrimSpace(member), turnPrefix); ok {
 				return name
 			}
 		}
@@ -25,17 +26,17 @@ func Name(values []string) string {
 	return ""
 }
 
-// With returns a tracestate that names a turn, in place of any other turn. If state is full, its last member is dropped.
-func With(state, name string) string {
+// WithTurn returns a tracestate that names a turn, in place of any other turn. If state is full, its last member is dropped.
+func WithTurn(state, name string) string {
 	if state == "" {
-		return prefix + name
+		return turnPrefix + name
 	}
-	return strings.Join(appendOthers([]string{prefix + name}, state), ",")
+	return strings.Join(appendOthers([]string{turnPrefix + name}, state), ",")
 }
 
-// Without returns a tracestate that names no turn.
-func Without(state string) string {
-	if !strings.Contains(state, prefix) {
+// WithoutTurn returns a tracestate that names no turn.
+func WithoutTurn(state string) string {
+	if !strings.Contains(state, turnPrefix) {
 		return state
 	}
 	return strings.Join(appendOthers(nil, state), ",")
@@ -45,7 +46,7 @@ func Without(state string) string {
 func appendOthers(members []string, state string) []string {
 	for member := range strings.SplitSeq(state, ",") {
 		member = strings.TrimSpace(member)
-		if member != "" && !strings.HasPrefix(member, prefix) && len(members) < maxMembers {
+		if member != "" && !strings.HasPrefix(member, turnPrefix) && len(members) < maxMembers {
 			members = append(members, member)
 		}
 	}
