@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // MCPServer declares a server of the Model Context Protocol, whose tools the app calls as workflows.
@@ -305,7 +305,7 @@ func validateHooks(d *decoder, list string, hooks []MCPHook) {
 	for i, hook := range hooks {
 		at, w := fmt.Sprintf("spec.middleware.%s[%d]", list, i), hook.Workflow
 		d.require(at+".workflow.workflowName", w.WorkflowName != "")
-		if err := appid.Check(w.AppID); err != nil && w.AppID != "" {
+		if err := security.CheckAppID(w.AppID); err != nil && w.AppID != "" {
 			d.problem(at+".workflow.appID", "%q %v", w.AppID, err)
 		}
 		if hook.Mutate && list == "beforeListTools" {

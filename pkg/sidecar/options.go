@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/telemetry/logoutput"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
@@ -487,7 +487,7 @@ func (o *Options) validate() error {
 	if o.AppID == "" {
 		return fail("--app-id is missing: give the app an id, such as --app-id orders")
 	}
-	if err := appid.Check(o.AppID); err != nil {
+	if err := security.CheckAppID(o.AppID); err != nil {
 		return fail("--app-id %q %v", o.AppID, err)
 	}
 	if o.Mode != ModeStandalone && o.Mode != ModeKubernetes {

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/proto119"
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 const codeAppID = "ERR_WORKFLOW_APP_ID_INVALID"
@@ -24,7 +24,7 @@ func (b *Block) needFor(req proto.Message, own need) (need, error) {
 }
 
 func checkAppID(id string) error {
-	if err := appid.Check(id); err != nil {
+	if err := security.CheckAppID(id); err != nil {
 		return errInvalid(codeAppID, "the app ID %.100q is invalid: it %w", id, err)
 	}
 	return nil

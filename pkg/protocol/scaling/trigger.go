@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
@@ -39,7 +39,7 @@ func triggerOf(ref *ScaledObjectRef) (trigger, error) {
 	if !schedulerapi.IsName(id) {
 		return refuse("the trigger's metadata needs appID, with 1 to %d bytes: set it to the pod's dapr.io/app-id", schedulerapi.MaxName)
 	}
-	if err := appid.Check(id); err != nil {
+	if err := security.CheckAppID(id); err != nil {
 		return refuse("the trigger's appID %q %v", id, err)
 	}
 	targetWork, err := strconv.ParseInt(cmp.Or(metadata["targetWork"], defaultTargetWork), 10, 64)

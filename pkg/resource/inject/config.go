@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -157,7 +157,7 @@ func (e *AppIDError) Error() string {
 func CheckAppID(id string) error {
 	const suffix = "-dapr"
 	longest := validation.DNS1123LabelMaxLength - len(suffix)
-	switch err := appid.Check(id); {
+	switch err := security.CheckAppID(id); {
 	case err != nil:
 		return &AppIDError{id, err.Error()}
 	case len(id) > longest:

@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -181,7 +181,7 @@ func readFile(path string) (*file, error) {
 	case err == nil && (f.Version < 1 || f.ID == ""):
 		err = errors.New("it lacks formatVersion or instanceID")
 	case err == nil:
-		err = appid.Check(f.AppID)
+		err = security.CheckAppID(f.AppID)
 	}
 	if err != nil {
 		return nil, errNoHistory(path, err)

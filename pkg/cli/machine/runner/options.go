@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -265,7 +265,7 @@ func (o *RunOptions) completeWatch() error {
 }
 
 func (o *RunOptions) checkID() error {
-	if err := appid.Check(o.AppID); err != nil {
+	if err := security.CheckAppID(o.AppID); err != nil {
 		return fmt.Errorf("%s %q %w", o.option("app-id"), o.AppID, err)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // Flag names the sidecars.
@@ -48,7 +48,7 @@ var errSyntax = errors.New("write the address of a sidecar's HTTP API as HOST:PO
 
 func parse(text string) (a address, err error) {
 	if id, rest, named := strings.Cut(text, "="); named {
-		if id == "" || appid.Check(id) != nil {
+		if id == "" || security.CheckAppID(id) != nil {
 			return a, errSyntax
 		}
 		a.appID, text = id, rest

@@ -1,16 +1,16 @@
-package appid_test
+package security_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/security/appid"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 func TestCheck(t *testing.T) {
 	for _, id := range []string{"orders", "Order_Service-2", "größe", "注文", "a:b", "a@b", `*"<>`, "a+b%"} {
-		require.NoError(t, appid.Check(id), id)
+		require.NoError(t, security.CheckAppID(id), id)
 	}
 	for reason, ids := range map[string][]string{
 		"must not be empty":  {""},
@@ -19,7 +19,7 @@ func TestCheck(t *testing.T) {
 		"must not contain '": {"a/b", `a\b`, "a||b", "a#b", "a?b", "a b"},
 	} {
 		for _, id := range ids {
-			require.ErrorContains(t, appid.Check(id), reason, "%q", id)
+			require.ErrorContains(t, security.CheckAppID(id), reason, "%q", id)
 		}
 	}
 }

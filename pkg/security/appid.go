@@ -1,5 +1,4 @@
-// Package appid has the rule for app ids that all programs share.
-package appid
+package security
 
 import (
 	"errors"
@@ -9,9 +8,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
-// Check returns an error if id cannot name an app. The message continues a sentence that begins with the
+// This file has the rule for app ids that all programs share.
+
+// CheckAppID returns an error if id cannot name an app. The message continues a sentence that begins with the
 // id, such as `--app-id "a.b" must not …`. Kubernetes has further rules: see inject.CheckAppID.
-func Check(id string) error {
+func CheckAppID(id string) error {
 	switch {
 	case id == "":
 		return errors.New("must not be empty: give the app an id, such as orders")
