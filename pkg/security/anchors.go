@@ -15,7 +15,6 @@ import (
 	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -139,7 +138,7 @@ func (a *Anchors) set(part *[]*x509.Certificate, certs []*x509.Certificate) {
 			union = append(union, c)
 		}
 	}
-	union = revoked.WithoutOriginals(union) // The file may lag behind the certificate authority, or the reverse.
+	union = WithoutOriginals(union) // The file may lag behind the certificate authority, or the reverse.
 	if slices.EqualFunc(union, a.current, (*x509.Certificate).Equal) {
 		return
 	}

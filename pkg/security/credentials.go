@@ -11,8 +11,6 @@ import (
 	"github.com/spiffe/go-spiffe/v2/spiffetls/tlsconfig"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"google.golang.org/grpc/credentials"
-
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 // Expect checks the identity of a server.
@@ -92,7 +90,7 @@ func (p *Provider) ServerCredentials() credentials.TransportCredentials {
 func (p *Provider) AcceptProbes(server *tls.Config) {
 	probed := p.probedConfig(func(client ID) error { return fmt.Errorf("the client %s is not a probe", client) })
 	server.GetConfigForClient = func(hello *tls.ClientHelloInfo) (config *tls.Config, _ error) {
-		if hello.ServerName == revoked.ProbeName {
+		if hello.ServerName == RevocationProbeName {
 			config = probed
 		}
 		return config, nil
@@ -103,7 +101,7 @@ func (p *Provider) AcceptProbes(server *tls.Config) {
 func (p *Provider) probedConfig(e Expect) *tls.Config {
 	return strict(tlsconfig.MTLSServerConfig(p, p.o.Anchors, func(id spiffeid.ID, verified [][]*x509.Certificate) error {
 		// Sentry never signs that name, so only a holder of the issuer's key can cause requests.
-		if slices.Contains(verified[0][0].DNSNames, revoked.ProbeName) {
+		if slices.Contains(verified[0][0].DNSNames, RevocationProbeName) {
 			p.Refresh()
 			return nil
 		}

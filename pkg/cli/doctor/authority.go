@@ -13,8 +13,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
@@ -35,7 +35,7 @@ func checkAuthority(_ context.Context, m *Machine) ([]Finding, error) {
 		return nil, err
 	}
 	found := []Finding{m.expiry(path, issuer, Warning, "start an app with mTLS and without DAPR_SENTRY_AUTO_RENEW=false, which renews the authority")}
-	if layout.Exists(filepath.Join(filepath.Dir(path), revoked.RecordName)) {
+	if layout.Exists(filepath.Join(filepath.Dir(path), security.RevocationRecordName)) {
 		found = append(found, unfinishedRevocation("dapr mtls renew-certificate --revoke"))
 	}
 	return found, nil
@@ -83,7 +83,7 @@ func (s *snapshot) staleAnchors(pod *corev1.Pod, current []byte) []Finding {
 		return []Finding{warn("the pod %s/%s was created with root certificates that are valid until %s", pod.Namespace, pod.Name, date(end)).
 			WithEffect("if its sidecar's container restarts after that time, it gets no certificate").WithFix("%s", restart(pod))}
 	}
-	if all, _ := certificates(slices.Concat(given, []byte("\n"), current)); len(revoked.WithoutOriginals(all)) < len(all) {
+	if all, _ := certificates(slices.Concat(given, []byte("\n"), current)); len(security.WithoutOriginals(all)) < len(all) {
 		return []Finding{info("the pod %s/%s was created with a root certificate that has been revoked", pod.Namespace, pod.Name).
 			WithEffect("if its sidecar's container restarts, it trusts that root until it has reached sentry").WithFix("%s", restart(pod))}
 	}

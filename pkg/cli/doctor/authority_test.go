@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 func TestSelfHostedAuthority(t *testing.T) {
@@ -60,7 +60,7 @@ func TestUnfinishedRevocation(t *testing.T) {
 	m := healthy(t)
 	dir := filepath.Join(m.Layout.LocalService(), "authority")
 	write(t, filepath.Join(dir, authority.IssuerKey), string(bundle(t, authority.RootLifetime).Issuer))
-	write(t, filepath.Join(dir, revoked.RecordName), "{}")
+	write(t, filepath.Join(dir, security.RevocationRecordName), "{}")
 	found, err := checkAuthority(t.Context(), m)
 	require.NoError(t, err)
 	require.Contains(t, found, unfinishedRevocation("dapr mtls renew-certificate --revoke"))

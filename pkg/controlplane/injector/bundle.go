@@ -8,7 +8,7 @@ import (
 
 	kitpem "github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // foreignTime is how long the webhook configuration keeps trust anchors that this injector does not
@@ -40,7 +40,7 @@ func (f foreignAnchors) merge(own, current []byte, now time.Time) []byte {
 	all, _ := kitpem.DecodePEMCertificates(bytes.Join(anchors, nil)) // Unreadable anchors revoke nothing.
 	anchors = slices.DeleteFunc(anchors, func(anchor []byte) bool {
 		root, err := kitpem.DecodePEMCertificates(anchor)
-		return err == nil && revoked.Replaced(root[0], all)
+		return err == nil && security.Replaced(root[0], all)
 	})
 	slices.SortFunc(anchors, bytes.Compare)
 	return bytes.Join(anchors, nil)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // Adopt replaces the bundle old by given. Like Rotate it keeps the old roots,
@@ -77,10 +77,10 @@ func (a *Authority) withRootsOf(old Bundle) (Bundle, error) {
 			anchors = append(anchors, c)
 		}
 	}
-	if _, root := splitRoot(a.path); revoked.Replaced(root, anchors) {
+	if _, root := splitRoot(a.path); security.Replaced(root, anchors) {
 		return Bundle{}, fmt.Errorf("the root %q has been revoked: use one with a new key", root.Subject)
 	}
-	anchors = revoked.WithoutOriginals(anchors)
+	anchors = security.WithoutOriginals(anchors)
 	if len(anchors) > maxRoots {
 		return Bundle{}, fmt.Errorf("%s would have more than %d roots: remove the oldest from its end, and purge the workflows that are signed under them", AnchorsKey, maxRoots)
 	}

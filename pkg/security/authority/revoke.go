@@ -9,7 +9,7 @@ import (
 
 	"github.com/dapr/kit/crypto/pem"
 
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // Revoke makes the roots of old expire at the given time in its successor b. They still verify what was signed earlier.
@@ -28,12 +28,12 @@ func Revoke(b, old Bundle, at time.Time) (Bundle, error) {
 		}
 	}
 	for i, root := range a.anchors {
-		if !hasKey(roots, root) || revoked.Is(root) {
+		if !hasKey(roots, root) || security.IsRevoked(root) {
 			continue
 		}
 		template := copyOf(root)
 		template.NotAfter = earlier(root.NotAfter, at)
-		template.URIs = []*url.URL{revoked.Mark()}
+		template.URIs = []*url.URL{security.MarkRevoked()}
 		// The root's private key is not stored. Any key can sign the copy, because a trust anchor's signature is not verified.
 		if a.anchors[i], err = sign(template, &x509.Certificate{RawSubject: root.RawSubject}, root.PublicKey, a.key); err != nil {
 			return Bundle{}, fmt.Errorf("revoke the root %q: %w", root.Subject, err)

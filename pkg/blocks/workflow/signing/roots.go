@@ -13,7 +13,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // revokedGrace is how long after its revocation a root still verifies events. A sidecar that has missed the revocation,
@@ -29,7 +29,7 @@ type roots struct {
 func (r roots) GetX509BundleForTrustDomain(td spiffeid.TrustDomain) (*x509bundle.Bundle, error) {
 	all := slices.Clone(r.list())
 	for i, root := range all {
-		if revoked.Is(root) {
+		if security.IsRevoked(root) {
 			longer := *root
 			longer.NotAfter = root.NotAfter.Add(revokedGrace)
 			all[i] = &longer

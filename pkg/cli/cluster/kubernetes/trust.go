@@ -20,8 +20,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
@@ -129,7 +129,7 @@ func (c *Client) TrustBundle(ctx context.Context, namespace string) (*TrustBundl
 
 // Revoking reports whether a revocation of the previous key is unfinished.
 func (b *TrustBundle) Revoking() bool {
-	return b.secret != nil && len(b.secret.Data[revoked.RecordName]) > 0
+	return b.secret != nil && len(b.secret.Data[security.RevocationRecordName]) > 0
 }
 
 // PublishedAnchors returns the root certificates published in the ConfigMap, in PEM.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 )
 
 const (
@@ -52,7 +51,7 @@ func credential(a *authority.Authority, sentry security.ID, now time.Time) (*tls
 		return nil, err
 	}
 	chain, err := a.Sign(authority.Request{
-		ID: sentry, DNSNames: []string{revoked.ProbeName}, Public: key.Public(), Now: now, ClockSkew: probeValidity, TTL: probeValidity,
+		ID: sentry, DNSNames: []string{security.RevocationProbeName}, Public: key.Public(), Now: now, ClockSkew: probeValidity, TTL: probeValidity,
 	})
 	certificate := &tls.Certificate{PrivateKey: key}
 	for _, c := range chain {
@@ -72,7 +71,7 @@ func (p peer) probe(ctx context.Context, credential *tls.Certificate) (observati
 	}
 	context.AfterFunc(ctx, func() { raw.Close() })
 	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13, ServerName: revoked.ProbeName, NextProtos: []string{"h2", "http/1.1"},
+		MinVersion: tls.VersionTLS13, ServerName: security.RevocationProbeName, NextProtos: []string{"h2", "http/1.1"},
 		InsecureSkipVerify:   true, //nolint:gosec // The caller examines the certificate, and no data is sent.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return credential, nil },
 	})

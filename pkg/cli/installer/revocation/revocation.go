@@ -18,7 +18,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -109,9 +108,9 @@ func (in *Installation) replaceKeys(ctx context.Context, o Options) (r record, c
 
 // openRecord reads the record of an unfinished revocation, or adds a new one to the files.
 func openRecord(f files, o Options) (r record, err error) {
-	if stored := f[revoked.RecordName]; len(stored) > 0 {
+	if stored := f[security.RevocationRecordName]; len(stored) > 0 {
 		if err := json.Unmarshal(stored, &r); err != nil || r.Next.Missing() != "" {
-			return r, errors.New(revoked.RecordName + " beside the certificate authority is damaged: delete it, and repeat the command")
+			return r, errors.New(security.RevocationRecordName + " beside the certificate authority is damaged: delete it, and repeat the command")
 		}
 		o.Status.Info("Continuing the revocation of %s, with the certificates that were chosen then", r.Started.UTC().Format(time.RFC3339))
 		return r, nil
@@ -124,7 +123,7 @@ func openRecord(f files, o Options) (r record, err error) {
 	if _, err := authority.Revoke(r.Next, r.Old, o.Now()); err != nil {
 		return r, err
 	}
-	f[revoked.RecordName], err = json.Marshal(r)
+	f[security.RevocationRecordName], err = json.Marshal(r)
 	return r, err
 }
 
@@ -156,8 +155,8 @@ func (in *Installation) finish(ctx context.Context, o Options, r record, current
 	}
 	return result, in.update(ctx, func(f files) error {
 		var stored record
-		if json.Unmarshal(f[revoked.RecordName], &stored) == nil && stored.Next.Equal(r.Next) { // Another user may have begun the next one.
-			delete(f, revoked.RecordName)
+		if json.Unmarshal(f[security.RevocationRecordName], &stored) == nil && stored.Next.Equal(r.Next) { // Another user may have begun the next one.
+			delete(f, security.RevocationRecordName)
 		}
 		return nil
 	})

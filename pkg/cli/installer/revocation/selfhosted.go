@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/pkg/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
@@ -73,7 +72,7 @@ var writeOrder = []struct {
 	name string
 	mode fs.FileMode
 }{
-	{revoked.RecordName, 0o600}, {defaultJWTKey, 0o600}, {defaultJWKS, 0o644},
+	{security.RevocationRecordName, 0o600}, {defaultJWTKey, 0o600}, {defaultJWKS, 0o644},
 	{authority.AnchorsKey, 0o644}, {authority.IssuerKey, 0o644}, {authority.SecretKey, 0o600},
 }
 
