@@ -16,7 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory"
-	"github.com/hyperdapr/dapr/pkg/sidecar/dryopen"
 	"github.com/hyperdapr/dapr/pkg/sidecar/health"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -28,7 +27,7 @@ import (
 // returns, except an *OtherProgram. ExitCode converts the error to an exit code.
 func Main(ctx context.Context, args []string, env LookupEnv, stdout, stderr io.Writer) error {
 	if slices.Equal(args, []string{valuecheck.Flag}) {
-		return printError(stderr, dryopen.Serve(ctx, os.Stdin, stdout, checkDocument)) //nolint:forbidigo // the signature of Main is released
+		return printError(stderr, ServeDryOpen(ctx, os.Stdin, stdout, checkDocument)) //nolint:forbidigo // the signature of Main is released
 	}
 	o, err := ParseOptions(args, env)
 	var help *helpRequest

@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
-	"github.com/hyperdapr/dapr/pkg/sidecar/dryopen"
+	"github.com/hyperdapr/dapr/pkg/sidecar"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
@@ -195,7 +195,7 @@ func TestLintLocatesValues(t *testing.T) {
 // lint returns the mistake in the values of a resource, or "".
 func lint(t *testing.T, r resource.Resource) string {
 	t.Helper()
-	mistakes, err := valuecheck.Check(t.Context(), []resource.Resource{r}, dryopen.Check)
+	mistakes, err := valuecheck.Check(t.Context(), []resource.Resource{r}, sidecar.DryOpen)
 	require.NoError(t, err)
 	switch {
 	case len(mistakes) == 0:
@@ -293,7 +293,7 @@ func (s *closingServer) open(t *testing.T, typ catalog.Component, settings map[s
 	spec, err := declare(typ, settings).Resolve(ctx, resource.Env{})
 	require.NoError(t, err)
 	spelling.RewriteDurations(spec.Metadata)
-	owner := dryopen.Owners()[spec.Category()]
+	owner := sidecar.ComponentOwners()[spec.Category()]
 	require.NotNil(t, owner, "add the building block to dryopen.Owners")
 	before := s.accepted.Load()
 	if err = owner.Open(ctx, spec); err == nil {

@@ -1,4 +1,4 @@
-package dryopen
+package sidecar
 
 import (
 	"context"

@@ -1,6 +1,4 @@
-// Package dryopen is the sidecar's side of package valuecheck. It opens components through their building blocks, as
-// the sidecar does, but in a dry run.
-package dryopen
+package sidecar
 
 import (
 	"cmp"
@@ -39,16 +37,19 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
+// This file is the sidecar's side of package valuecheck. It opens components through their building blocks, as
+// the sidecar does, but in a dry run.
+
 // The names of the app and of each component.
 const appID, name = "app", "checked"
 
-// Serve implements valuecheck.Flag. checkDocument returns the response to a request with a Document.
-func Serve(ctx context.Context, in io.Reader, out io.Writer, checkDocument func(string) (string, error)) error {
+// ServeDryOpen implements valuecheck.Flag. checkDocument returns the response to a request with a Document.
+func ServeDryOpen(ctx context.Context, in io.Reader, out io.Writer, checkDocument func(string) (string, error)) error {
 	var requests []valuecheck.Request
 	if err := json.NewDecoder(in).Decode(&requests); err != nil {
 		return fmt.Errorf(`read the requests of "dapr lint": %w`, err)
 	}
-	responses, err := Check(ctx, requests)
+	responses, err := DryOpen(ctx, requests)
 	if err != nil {
 		return err
 	}
@@ -63,8 +64,8 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, checkDocument func(
 	return json.NewEncoder(out).Encode(responses)
 }
 
-// Check implements valuecheck.Sidecar for components and name resolutions.
-func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error) {
+// DryOpen implements valuecheck.Sidecar for components and name resolutions.
+func DryOpen(ctx context.Context, requests []valuecheck.Request) ([]string, error) {
 	warnings := new(ignoredSettings)
 	owners := ownersWith(warnings.logger())
 	responses := make([]string, len(requests))
@@ -89,7 +90,7 @@ func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error)
 		case errors.Is(err, component.ErrOnlyInAll):
 			return nil, err
 		case rejects(err):
-			responses[i] = Message(err)
+			responses[i] = DryOpenMessage(err)
 		case warning != "":
 			responses[i] = valuecheck.WarningPrefix + warning
 		}
@@ -97,8 +98,8 @@ func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error)
 	return responses, nil
 }
 
-// Owners returns new building blocks that have no app, by the category of their components.
-func Owners() map[string]component.Owner { return ownersWith(telemetry.Discard()) }
+// ComponentOwners returns new building blocks that have no app, by the category of their components.
+func ComponentOwners() map[string]component.Owner { return ownersWith(telemetry.Discard()) }
 
 func ownersWith(log *slog.Logger) map[string]component.Owner {
 	metrics := telemetry.NewMetrics(appID)
@@ -145,8 +146,8 @@ var (
 	decoding = regexp.MustCompile(`1 error\(s\) decoding: \* (?:error decoding )?`)
 )
 
-// Message returns the text of an error in one line, without the name of the component.
-func Message(err error) string {
+// DryOpenMessage returns the text of an error in one line, without the name of the component.
+func DryOpenMessage(err error) string {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	return decoding.ReplaceAllString(opening.ReplaceAllString(text, ""), "")
 }
