@@ -39,7 +39,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/sidecar/health"
 	"github.com/hyperdapr/dapr/pkg/sidecar/metadata"
-	"github.com/hyperdapr/dapr/pkg/sidecar/shutdown"
 	"github.com/hyperdapr/dapr/pkg/sidecar/storemove"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -108,7 +107,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.symptoms.AddSettings(s.unknownActorTypes)
 	s.symptoms.AddSettings(s.misspelledWorkflowTargets)
 	about := metadata.New(s.describe, &s.extended)
-	stop := shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }}
+	stop := shutdownBlock{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }}
 	if s.o.transfer {
 		return []block.Block{rules, s.secrets, states, signer, storemove.NewTransfer(s.movingApp(states), signer), s.ready, about, stop}
 	}

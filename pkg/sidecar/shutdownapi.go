@@ -1,5 +1,4 @@
-// Package shutdown is the part of the API that ends the sidecar.
-package shutdown
+package sidecar
 
 import (
 	"context"
@@ -16,11 +15,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
+// This file is the part of the API that ends the sidecar.
+
 // forceHeader ends the sidecar at once if its value is true.
 const forceHeader = "dapr-force-shutdown"
 
-// Block serves the shutdown API. Both functions are required, and may be called more than once.
-type Block struct {
+// shutdownBlock serves the shutdown API. Both functions are required, and may be called more than once.
+type shutdownBlock struct {
 	// Stop ends the sidecar gracefully.
 	Stop func()
 	// Force ends it at once, with exit code 1.
@@ -28,18 +29,18 @@ type Block struct {
 }
 
 var (
-	_ block.HTTP = Block{}
-	_ block.GRPC = Block{}
+	_ block.HTTP = shutdownBlock{}
+	_ block.GRPC = shutdownBlock{}
 )
 
 // Routes returns the HTTP operations.
-func (s Block) Routes() []httpapi.Route {
+func (s shutdownBlock) Routes() []httpapi.Route {
 	return []httpapi.Route{{
 		Methods: []string{http.MethodPost}, Path: "/v1.0/shutdown", Group: "shutdown", ErrorCategory: "common", Version: "v1", Name: "Shutdown", Handler: s.postShutdown,
 	}}
 }
 
-func (s Block) postShutdown(w http.ResponseWriter, r *http.Request) error {
+func (s shutdownBlock) postShutdown(w http.ResponseWriter, r *http.Request) error {
 	end := s.Stop
 	if kitstrings.IsTruthy(r.Header.Get(forceHeader)) {
 		end = s.Force
@@ -53,13 +54,13 @@ func (s Block) postShutdown(w http.ResponseWriter, r *http.Request) error {
 func endSoon(end func()) { time.AfterFunc(100*time.Millisecond, end) }
 
 // Methods returns the gRPC operations.
-func (s Block) Methods() grpcapi.Methods {
+func (s shutdownBlock) Methods() grpcapi.Methods {
 	return grpcapi.Methods{Group: "shutdown", ErrorCategory: "common", Server: shutdownRPC{s: s}, Names: []string{"Shutdown"}}
 }
 
 type shutdownRPC struct {
 	runtimev1.UnimplementedDaprServer
-	s Block
+	s shutdownBlock
 }
 
 // Shutdown implements runtimev1.DaprServer.
