@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/system/atomicfile/newfile"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 // Write creates the project below the working directory. Its directory may exist, but none of its files. After an error,
@@ -33,7 +33,7 @@ func (p *Project) Write() error {
 
 func (p *Project) write(path string) error {
 	if filepath.Base(path) == "secrets.json" {
-		return newfile.WritePrivate(path, p.files[path])
+		return atomicfile.WriteNewPrivate(path, p.files[path])
 	}
-	return newfile.Write(path, p.files[path])
+	return atomicfile.WriteNew(path, p.files[path])
 }

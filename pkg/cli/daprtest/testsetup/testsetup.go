@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/system/atomicfile/newfile"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
@@ -87,7 +87,7 @@ func New(name, dir string) (*Setup, error) {
 // Write creates the file and its directory. It never changes a file that exists: created is false if that has the same
 // text, and any other text is an error.
 func (s *Setup) Write() (created bool, err error) {
-	err = newfile.Write(s.Path, s.Text)
+	err = atomicfile.WriteNew(s.Path, s.Text)
 	if errors.Is(err, fs.ErrExist) {
 		if text, err := textfile.Read(s.Path); err == nil && withUnixLines(text) == s.Text {
 			return false, nil
