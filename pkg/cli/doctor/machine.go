@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
-	"github.com/hyperdapr/dapr/pkg/system/disk/diskspace"
+	"github.com/hyperdapr/dapr/pkg/system/disk"
 )
 
 // Machine is a machine to check. Tests replace the functions.
@@ -51,7 +51,7 @@ func ThisMachine(l layout.Layout, s install.Source, env []string, getenv func(st
 		PortOwner: freeport.Owner,
 		PortsOf:   freeport.PortsOf,
 		Processes: install.Processes,
-		DiskFree:  diskspace.Free,
+		DiskFree:  disk.Free,
 		Abandoned: apps.Abandoned,
 		Outbound: func(ctx context.Context, i instances.Instance) (bool, string, error) {
 			return sidecarapi.Of(i).Outbound(ctx)

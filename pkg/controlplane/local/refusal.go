@@ -49,11 +49,11 @@ func (b *broker) check() (problem string) {
 		return ""
 	}
 	problem = storageProblem(b.server.Healthz)
-	full := problem != "" && (disk.IsText(problem) || disk.Check(b.storage.StoreDir, disk.Room) != nil)
+	full := problem != "" && (disk.IsFullText(problem) || disk.Check(b.storage.StoreDir, disk.Room) != nil)
 	var err error
 	switch refusing := b.refuses(); {
 	case full && !refusing:
-		err = b.refuse(disk.Error(b.storage.StoreDir))
+		err = b.refuse(disk.FullError(b.storage.StoreDir))
 	case !full && refusing:
 		err = b.accept()
 	}

@@ -33,7 +33,7 @@ func openLog(ctx context.Context, path string, health *service.Health, log *slog
 	s := &diskLog{untilRoom: func(write func() error) error {
 		defer health.Set(diskPart, "")
 		return disk.Retry(ctx, write, func(err error) {
-			full := disk.Error(path).Error()
+			full := disk.FullError(path).Error()
 			health.Set(diskPart, full)
 			log.Error("this replica is out of the election, because "+full, "error", err)
 		})
@@ -42,7 +42,7 @@ func openLog(ctx context.Context, path string, health *service.Health, log *slog
 		s.BoltStore, err = openLogFile(path)
 		return err
 	})
-	if disk.Is(err) {
+	if disk.IsFull(err) {
 		return nil, nil, ctx.Err()
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ type diskLog struct {
 // SetUint64 implements raft.StableStore. Raft panics if it cannot store its term.
 func (s *diskLog) SetUint64(key []byte, value uint64) error {
 	err := s.untilRoom(func() error { return s.BoltStore.SetUint64(key, value) })
-	if disk.Is(err) && string(key) == "CurrentTerm" {
+	if disk.IsFull(err) && string(key) == "CurrentTerm" {
 		return nil // the replica is stopping, and a vote in this term would still need a write
 	}
 	return err

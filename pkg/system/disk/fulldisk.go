@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
-	"github.com/hyperdapr/dapr/pkg/system/disk/diskspace"
 )
 
 const (
@@ -25,14 +24,16 @@ const (
 
 var errFull = errors.New("free some space there")
 
-// Error returns the error for a directory whose disk is full.
-func Error(dir string) error { return fmt.Errorf("the disk of %s is full; %w", dir, errFull) }
+// FullError returns the error for a directory whose disk is full.
+func FullError(dir string) error { return fmt.Errorf("the disk of %s is full; %w", dir, errFull) }
 
-// Is reports whether err is from Error, or says that a disk, a quota or the size limit of a file is used up.
-func Is(err error) bool { return err != nil && (errors.Is(err, errFull) || IsText(err.Error())) }
+// IsFull reports whether err is from FullError, or says that a disk, a quota or the size limit of a file is used up.
+func IsFull(err error) bool {
+	return err != nil && (errors.Is(err, errFull) || IsFullText(err.Error()))
+}
 
-// IsText reports whether a text has the system's error for a full disk. bbolt and NATS keep only the text of a cause.
-func IsText(text string) bool {
+// IsFullText reports whether a text has the system's error for a full disk. bbolt and NATS keep only the text of a cause.
+func IsFullText(text string) bool {
 	full := []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG}
 	if runtime.GOOS == "windows" {
 		full = []syscall.Errno{39, 112} // ERROR_HANDLE_DISK_FULL, ERROR_DISK_FULL
@@ -40,11 +41,11 @@ func IsText(text string) bool {
 	return slices.ContainsFunc(full, func(code syscall.Errno) bool { return strings.Contains(text, code.Error()) })
 }
 
-// Check returns Error if the directory's disk has fewer bytes free than needed, or takes no new file. It leaves other
+// Check returns FullError if the directory's disk has fewer bytes free than needed, or takes no new file. It leaves other
 // problems, such as a missing directory, to whoever writes there.
 func Check(dir string, needed uint64) error {
-	if free, err := diskspace.Free(dir); err == nil && free < needed {
-		return Error(dir)
+	if free, err := Free(dir); err == nil && free < needed {
+		return FullError(dir)
 	}
 	// The free space shows neither a user's quota nor a lack of inodes.
 	probe, err := os.CreateTemp(dir, ".room")
@@ -52,29 +53,29 @@ func Check(dir string, needed uint64) error {
 		_, err = probe.Write(make([]byte, 4096))
 		err = errors.Join(err, probe.Close(), os.Remove(probe.Name()))
 	}
-	if Is(err) {
-		return Error(dir)
+	if IsFull(err) {
+		return FullError(dir)
 	}
 	return nil
 }
 
-// Explain adds Error to the error of a write in the directory, if its disk is full. SQLite, for one, may say no more than
+// Explain adds FullError to the error of a write in the directory, if its disk is full. SQLite, for one, may say no more than
 // "disk I/O error".
 func Explain(dir string, err error) error {
-	if err == nil || !Is(err) && Check(dir, Room) == nil {
+	if err == nil || !IsFull(err) && Check(dir, Room) == nil {
 		return err
 	}
-	return fmt.Errorf("%w: %w", Error(dir), err)
+	return fmt.Errorf("%w: %w", FullError(dir), err)
 }
 
 // Retry repeats try while it fails for a full disk, and returns its last result. It calls waiting before the first
 // pause, and gives up when ctx ends.
 func Retry(ctx context.Context, try func() error, waiting func(error)) error {
 	err := try()
-	if Is(err) {
+	if IsFull(err) {
 		waiting(err)
 	}
-	for Is(err) && backoff.Sleep(ctx, interval) {
+	for IsFull(err) && backoff.Sleep(ctx, interval) {
 		err = try()
 	}
 	return err

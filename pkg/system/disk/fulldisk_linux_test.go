@@ -30,7 +30,7 @@ func TestCheckAndExplain(t *testing.T) {
 	require.NoError(t, disk.Explain(dir, nil))
 	err = disk.Explain(dir, io.EOF)
 	require.EqualError(t, err, full+": EOF")
-	require.True(t, disk.Is(err))
+	require.True(t, disk.IsFull(err))
 }
 
 func TestRetry(t *testing.T) {

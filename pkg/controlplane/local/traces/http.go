@@ -181,7 +181,7 @@ func (s *Store) receive(decode func(body []byte, isJSON bool) ([]zipkin.Span, er
 			}
 		}
 		switch {
-		case disk.Is(err):
+		case disk.IsFull(err):
 			http.Error(w, err.Error(), http.StatusInsufficientStorage)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusBadRequest)

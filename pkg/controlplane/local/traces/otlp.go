@@ -28,7 +28,7 @@ type exports struct {
 // Export implements the service.
 func (e *exports) Export(ctx context.Context, req *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	switch err := e.store.Add(ctx, fromOTLP(req, hex.EncodeToString)); {
-	case disk.Is(err):
+	case disk.IsFull(err):
 		return nil, status.Error(codes.ResourceExhausted, err.Error())
 	case err != nil:
 		return nil, status.Error(codes.InvalidArgument, err.Error())

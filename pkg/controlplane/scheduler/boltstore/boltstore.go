@@ -147,7 +147,7 @@ func (s *Store) Load(_ context.Context, visit func(key, value []byte) error) err
 func (s *Store) Apply(_ context.Context, changes []scheduler.Change) error {
 	err := s.update(changes)
 	adds := slices.ContainsFunc(changes, func(c scheduler.Change) bool { return c.Value != nil })
-	if disk.Is(err) && !adds && os.Remove(s.reservePath()) == nil {
+	if disk.IsFull(err) && !adds && os.Remove(s.reservePath()) == nil {
 		s.hasReserve = false
 		err = s.update(changes)
 	}
@@ -188,7 +188,7 @@ func (s *Store) explain(err error) error {
 	switch {
 	case err == nil, fileguard.IsLost(err):
 		return err
-	case disk.Is(err):
+	case disk.IsFull(err):
 		return fmt.Errorf("%w: there is no room for %s; free some space on that disk, or delete jobs", scheduler.ErrFull, s.path)
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("the file of the jobs, %s, is open in another process; stop that one", s.path)

@@ -33,7 +33,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
-	"github.com/hyperdapr/dapr/pkg/system/disk/diskspace"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
 
@@ -78,7 +77,7 @@ type Config struct {
 	// Tune may change etcd's settings.
 	Tune func(*embed.Config)
 
-	// DiskFree is diskspace.Free by default.
+	// DiskFree is disk.Free by default.
 	DiskFree func(path string) (uint64, error)
 	// Space is called about once a second with the bytes that the data takes, and those left until the member is full.
 	Space func(used, room int64)
@@ -142,14 +141,14 @@ func (m *Member) Read(ctx context.Context, from, end string, limit int) ([]*mvcc
 func Run(ctx context.Context, c Config, use func(context.Context, *Member) error) error {
 	c.Log, c.Quota = cmp.Or(c.Log, slog.New(slog.DiscardHandler)), min(cmp.Or(c.Quota, MaxQuota), MaxQuota)
 	if c.DiskFree == nil {
-		c.DiskFree = diskspace.Free
+		c.DiskFree = disk.Free
 	}
 	if c.Wait == nil {
 		c.Wait = func(error) {}
 	}
 	c.began = time.Now()
 	c.stopping = ctx.Done()
-	if err := c.makeDataDir(); err != nil && !disk.Is(err) {
+	if err := c.makeDataDir(); err != nil && !disk.IsFull(err) {
 		return fmt.Errorf("--etcd-data-dir %q must be a directory that this user can write: %w", c.Folder, err)
 	}
 	c.measureDisk()

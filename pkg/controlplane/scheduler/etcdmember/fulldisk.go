@@ -46,8 +46,8 @@ func (c *Config) checkRoom() error {
 			needed = max(needed-info.Size(), startRoom)
 		}
 	}
-	if disk.Is(os.MkdirAll(c.dataDir(), 0o700)) || disk.Check(c.dataDir(), uint64(needed)) != nil {
-		return fmt.Errorf("%w, or enlarge the volume of --etcd-data-dir: etcd needs %d MiB to start", disk.Error(c.dataDir()), needed>>20+1)
+	if disk.IsFull(os.MkdirAll(c.dataDir(), 0o700)) || disk.Check(c.dataDir(), uint64(needed)) != nil {
+		return fmt.Errorf("%w, or enlarge the volume of --etcd-data-dir: etcd needs %d MiB to start", disk.FullError(c.dataDir()), needed>>20+1)
 	}
 	return nil
 }
@@ -68,10 +68,10 @@ func (m *Member) allocateAhead() {
 
 // restartIfFull returns only if the cause is not a full disk, or if the process is stopping or cannot restart.
 func (c *Config) restartIfFull(cause error) {
-	if !disk.Is(cause) || c.Restart == nil {
+	if !disk.IsFull(cause) || c.Restart == nil {
 		return
 	}
-	c.Log.Error("etcd cannot write, because "+disk.Error(c.dataDir()).Error(), "error", cause)
+	c.Log.Error("etcd cannot write, because "+disk.FullError(c.dataDir()).Error(), "error", cause)
 	time.Sleep(time.Until(c.began.Add(shortestLife)))
 	select {
 	case <-c.stopping:

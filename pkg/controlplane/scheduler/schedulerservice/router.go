@@ -66,7 +66,7 @@ func (r *route) isLocal() bool { return r.reason == nil && r.conn == nil }
 
 // patience is how long a call waits for a leader. A full disk lasts, and the caller should learn of it before it gives up.
 func (r *route) patience() time.Duration {
-	if disk.Is(r.reason) {
+	if disk.IsFull(r.reason) {
 		return 0
 	}
 	return leaderTimeout

@@ -96,8 +96,8 @@ func header(name string) string { return name + "\n" }
 // Set implements binarystore.Driver.
 func (s *store) Set(ctx context.Context, name string, content io.Reader, overwrite bool) error {
 	err := s.upload(ctx, name, content, overwrite)
-	if disk.Is(err) {
-		return fmt.Errorf("%w: %w", binarystore.ErrFull, disk.Error(s.base))
+	if disk.IsFull(err) {
+		return fmt.Errorf("%w: %w", binarystore.ErrFull, disk.FullError(s.base))
 	}
 	return err
 }

@@ -86,7 +86,7 @@ func (d driver) replace(ctx context.Context, req *bindings.InvokeRequest, name s
 	path, draft := filepath.Join(d.root(), name), filepath.Join(d.root(), draftName)
 	defer os.Remove(draft)
 	err := createLike(draft, path)
-	if disk.Is(err) {
+	if disk.IsFull(err) {
 		return err
 	}
 	if err != nil { // the directory is not writable
