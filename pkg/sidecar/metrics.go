@@ -15,13 +15,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
 )
 
 // metricRules returns spec.metrics.rules in two parts. Those for the label path apply when a request is counted, so
 // that the paths which they join take one place in the limit of series. The others apply when the metrics are read.
-func metricRules(c *resource.Configuration) (paths, others relabel.Rules) {
-	paths, others = relabel.Rules{}, relabel.Rules{}
+func metricRules(c *resource.Configuration) (paths, others telemetry.RelabelRules) {
+	paths, others = telemetry.RelabelRules{}, telemetry.RelabelRules{}
 	for _, rule := range c.Metrics().Rules {
 		for _, label := range rule.Labels {
 			rules := others

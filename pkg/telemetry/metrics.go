@@ -8,8 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
 )
 
 // LatencyBuckets are the default buckets for latencies, in milliseconds.
@@ -22,7 +20,7 @@ var SizeBuckets = []float64{1 << 10, 2 << 10, 4 << 10, 16 << 10, 64 << 10, 256 <
 type Metrics struct {
 	labelled prometheus.Registerer // adds the label app_id
 	gatherer prometheus.Gatherer
-	rules    atomic.Pointer[relabel.Rules]
+	rules    atomic.Pointer[RelabelRules]
 }
 
 // NewMetrics returns a registry with the metrics of the Go runtime and the process.
@@ -59,7 +57,7 @@ func ReplaceHistogram(reg prometheus.Registerer, old *prometheus.HistogramVec, o
 
 // SetRules replaces the rules that rewrite label values. They apply when the metrics are read, so they cost
 // nothing when a value is recorded, and they also apply to the values that were recorded before.
-func (m *Metrics) SetRules(rules relabel.Rules) { m.rules.Store(&rules) }
+func (m *Metrics) SetRules(rules RelabelRules) { m.rules.Store(&rules) }
 
 func (m *Metrics) gather() ([]*dto.MetricFamily, error) {
 	families, err := m.gatherer.Gather()

@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
 )
 
 // invokeGroup is the API group of service invocation.
@@ -35,7 +34,7 @@ type MetricsOptions struct {
 	// gets it as its label.
 	PathMatching []string
 	// PathRules rewrite the path label.
-	PathRules relabel.Rules
+	PathRules telemetry.RelabelRules
 	// ExcludeVerbs leaves the method label empty.
 	ExcludeVerbs bool
 	// LatencyBuckets are in milliseconds. Nil means Dapr's defaults.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 func TestMetrics(t *testing.T) {
@@ -188,7 +188,7 @@ func TestBadPathTemplates(t *testing.T) {
 
 // The limit of series applies to the paths that the rules leave, for each metric by itself.
 func TestRulesJoinPathsBeforeTheLimit(t *testing.T) {
-	reg, rules := prometheus.NewRegistry(), relabel.Rules{}
+	reg, rules := prometheus.NewRegistry(), telemetry.RelabelRules{}
 	rules.Add("dapr_http_server_request_count", "path", regexp.MustCompile(`\d+`), "{id}")
 	metrics, err := httpapi.NewMetrics(reg, httpapi.MetricsOptions{PathRules: rules})
 	require.NoError(t, err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 // maxSeries limits the number of label sets of a metric, because callers choose the paths.
@@ -30,12 +30,12 @@ type seriesCache[S any] struct {
 	warn func(metric, path string)
 
 	mu    sync.RWMutex
-	rules relabel.Rules
+	rules telemetry.RelabelRules
 	all   map[seriesKey]*S              // by the labels before the rules
 	used  map[string]map[seriesKey]bool // the labels after the rules, by metric
 }
 
-func (c *seriesCache[S]) setRules(rules relabel.Rules) {
+func (c *seriesCache[S]) setRules(rules telemetry.RelabelRules) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.rules)+len(rules) > 0 {

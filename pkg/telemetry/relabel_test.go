@@ -1,4 +1,4 @@
-package relabel_test
+package telemetry_test
 
 import (
 	"regexp"
@@ -10,11 +10,11 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/telemetry/relabel"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 func TestValue(t *testing.T) {
-	r := relabel.Rules{}
+	r := telemetry.RelabelRules{}
 	r.Add("dapr_events_total", "topic", regexp.MustCompile(`\d+`), "N")
 	r.Add("events/total", "topic", regexp.MustCompile(`^(\w+)-N$|^$`), "${1}-all")
 	for value, want := range map[string]string{"user-7": "user-all", "1.2": "N.N", "news": "news", "": ""} {
@@ -36,7 +36,7 @@ func TestApplyAddsUpEqualSeries(t *testing.T) {
 		gauge.WithLabelValues(topic).Set(value)
 		histogram.WithLabelValues(topic).Observe(value)
 	}
-	r := relabel.Rules{}
+	r := telemetry.RelabelRules{}
 	for _, metric := range []string{"c", "g", "h"} {
 		r.Add(metric, "topic", regexp.MustCompile(`-\d`), "s")
 	}

@@ -1,5 +1,4 @@
-// Package relabel rewrites the label values of metrics with regular expressions: spec.metrics.rules of a Configuration.
-package relabel
+package telemetry
 
 import (
 	"regexp"
@@ -9,8 +8,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Rules are the replacements for each metric, by its full name. Nil changes nothing.
-type Rules map[string][]replacement
+// This file rewrites the label values of metrics with regular expressions: spec.metrics.rules of a Configuration.
+
+// RelabelRules are the replacements for each metric, by its full name. Nil changes nothing.
+type RelabelRules map[string][]replacement
 
 type replacement struct {
 	label   string
@@ -21,13 +22,13 @@ type replacement struct {
 // Add makes the rules replace each match of the pattern in a label of a metric. The new text can refer to
 // groups, as in "${1}". As in Dapr, the metric's name may lack the prefix dapr_ and have slashes for underscores.
 // The replacements of a label apply in the order of the calls.
-func (r Rules) Add(metric, label string, pattern *regexp.Regexp, with string) {
+func (r RelabelRules) Add(metric, label string, pattern *regexp.Regexp, with string) {
 	metric = "dapr_" + strings.TrimPrefix(strings.NewReplacer("/", "_", ".", "_").Replace(metric), "dapr_")
 	r[metric] = append(r[metric], replacement{label, pattern, with})
 }
 
 // Value returns the value of a label after its replacements. An empty value stays, because it means that the label is absent.
-func (r Rules) Value(metric, label, value string) string {
+func (r RelabelRules) Value(metric, label, value string) string {
 	if value == "" {
 		return ""
 	}
@@ -40,7 +41,7 @@ func (r Rules) Value(metric, label, value string) string {
 }
 
 // Apply rewrites the labels of gathered metrics, and adds up the series whose labels become equal.
-func (r Rules) Apply(families []*dto.MetricFamily) {
+func (r RelabelRules) Apply(families []*dto.MetricFamily) {
 	for _, family := range families {
 		if len(r[family.GetName()]) == 0 {
 			continue
