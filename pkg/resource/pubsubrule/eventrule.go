@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/text/celexpr"
-	"github.com/hyperdapr/dapr/pkg/text/celexpr/celvalue"
 )
 
 // maxName limits the names in a target, in bytes. The actor API has the same limit.
@@ -40,7 +39,7 @@ type Mistake struct {
 	Message string
 }
 
-var eventVariable = celvalue.NewVariable(variable, cel.MapType(cel.StringType, cel.DynType), "event.data")
+var eventVariable = celexpr.NewVariable(variable, cel.MapType(cel.StringType, cel.DynType), "event.data")
 
 const variable = "event"
 

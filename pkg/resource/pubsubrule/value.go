@@ -3,14 +3,14 @@ package pubsubrule
 import (
 	"cel.dev/cel-go/common/types"
 
-	"github.com/hyperdapr/dapr/pkg/text/celexpr/celvalue"
+	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
 
 // Event gives the fields of a CloudEvent.
-type Event = celvalue.Document
+type Event = celexpr.Document
 
 // Value is a compiled expression for an id or an input.
-type Value = celvalue.Value
+type Value = celexpr.Value
 
 func compileID(text string) (*Value, error) { return eventVariable.CompileText(text) }
 

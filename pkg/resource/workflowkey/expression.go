@@ -9,15 +9,14 @@ import (
 	"cel.dev/cel-go/cel"
 
 	"github.com/hyperdapr/dapr/pkg/text/celexpr"
-	"github.com/hyperdapr/dapr/pkg/text/celexpr/celvalue"
 )
 
-var input = celvalue.NewVariable("input", cel.DynType, "input")
+var input = celexpr.NewVariable("input", cel.DynType, "input")
 
 // Expression derives keys from the inputs of a workflow. It is safe for concurrent use.
 type Expression struct {
 	text  string
-	value *celvalue.Value
+	value *celexpr.Value
 }
 
 // Compile reads a CEL expression over the variable "input". The error says what is wrong with it.
@@ -44,7 +43,7 @@ func (e Expression) evaluate(ctx context.Context, serialized string) (string, er
 	at := func(path ...string) json.RawMessage { return field(document, path) }
 	value, err := e.value.JSON(ctx, at)
 	switch {
-	case errors.Is(err, celvalue.ErrNoField):
+	case errors.Is(err, celexpr.ErrNoField):
 		if name := e.value.MissingField(at, err); name != "" {
 			return "", fmt.Errorf("the input lacks the field %.200q: correct the expression, or test an optional field with has()", name)
 		}
@@ -56,7 +55,7 @@ func (e Expression) evaluate(ctx context.Context, serialized string) (string, er
 	case string(value) == "null" || string(value) == `""`:
 		return "", nil
 	}
-	key, err := celvalue.TextOf(value)
+	key, err := celexpr.TextOf(value)
 	if err != nil {
 		return "", errors.New("the expression gives neither a string of valid UTF-8 nor a whole number: select another field, or convert it with string()")
 	}

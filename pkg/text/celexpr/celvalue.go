@@ -1,5 +1,4 @@
-// Package celvalue computes values from JSON documents, with expressions that users write in the language CEL.
-package celvalue
+package celexpr
 
 import (
 	"bytes"
@@ -19,9 +18,9 @@ import (
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/common/types/traits"
-
-	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
+
+// This file computes values from JSON documents, with expressions that users write in the language CEL.
 
 // ErrNoField means that an expression reads a field that the document does not have.
 var ErrNoField = errors.New("no such field")
@@ -49,7 +48,7 @@ type Value struct {
 	text, variable string
 	// path is set if the expression only selects a field. Its JSON then passes unchanged, and the document is not decoded.
 	path    []string
-	program celexpr.Evaluator
+	program Evaluator
 }
 
 // CompileText is Compile for an expression that is used with Value.Text.
@@ -63,7 +62,7 @@ func (v Variable) Compile(text, wanted string, kinds ...types.Kind) (*Value, err
 	if err != nil {
 		return nil, err
 	}
-	checked, err := celexpr.Check(e, text)
+	checked, err := Check(e, text)
 	if err != nil {
 		if word := strings.TrimSpace(text); !strings.ContainsAny(word, ` .'"([{`) && len(word) <= 100 {
 			return nil, fmt.Errorf(`%w; this is a CEL expression, so write %s.%s for a field, or "'%[3]s'" for a constant`, err, v.content, word)
@@ -73,7 +72,7 @@ func (v Variable) Compile(text, wanted string, kinds ...types.Kind) (*Value, err
 	if t := checked.OutputType(); t.Kind() != types.DynKind && !slices.Contains(kinds, t.Kind()) {
 		return nil, fmt.Errorf("%q is a %s, not %s", text, t, wanted)
 	}
-	program, err := celexpr.Program(e, checked)
+	program, err := Program(e, checked)
 	return &Value{text: text, variable: v.name, path: fieldPath(checked.NativeRep().Expr()), program: program}, err
 }
 
@@ -99,7 +98,7 @@ func (v *Value) JSON(ctx context.Context, d Document) (json.RawMessage, error) {
 		return nil, fmt.Errorf("%.200s: the %s has %w", v.text, v.variable, ErrNoField)
 	}
 	data, err := v.eval(ctx, d())
-	if errors.Is(err, celexpr.ErrInterrupted) || errors.Is(err, celexpr.ErrTooCostly) {
+	if errors.Is(err, ErrInterrupted) || errors.Is(err, ErrTooCostly) {
 		return nil, fmt.Errorf("%.200s: %w", v.text, err)
 	}
 	if err != nil {
