@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binding/cronjob"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
-	"github.com/hyperdapr/dapr/pkg/text/schedule/cronzone"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 const cronType = "bindings.cron"
@@ -57,7 +57,7 @@ func (s zonedSchedule) Next(previous time.Time) time.Time {
 	if s.Location == time.Local { // to the library, this means that the schedule names no zone
 		s.Location = previous.Location()
 	}
-	return cronzone.Next(cron.SpecSchedule(s), previous).In(previous.Location())
+	return schedule.NextInZone(cron.SpecSchedule(s), previous).In(previous.Location())
 }
 
 // wallCron makes the events of a cron binding by the system's clock.

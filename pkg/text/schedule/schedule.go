@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/dapr/kit/cron"
-
-	"github.com/hyperdapr/dapr/pkg/text/schedule/cronzone"
 )
 
 const every = "@every "
@@ -63,7 +61,7 @@ func (s Schedule) Next(previous time.Time) (time.Time, bool) {
 	}
 	next := s.period.after(previous)
 	if s.cron != nil {
-		next = cronzone.Next(*s.cron, previous)
+		next = NextInZone(*s.cron, previous)
 	}
 	return next, !next.IsZero() && next.UTC().Year() <= lastYear
 }

@@ -1,4 +1,4 @@
-package cronzone_test
+package schedule_test
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"github.com/dapr/kit/cron"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/text/schedule/cronzone"
+	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
 // step divides the offsets of all zones below, and the minutes of all schedules.
@@ -67,10 +67,10 @@ func TestFiringsAroundChangesOfTheClocks(t *testing.T) {
 		for _, want := range watchClock(spec, hours != "*" && hours != "0-23", previous, end) {
 			between := previous.Add(time.Duration(random.Int64N(int64(want.Sub(previous)))))
 			for _, from := range []time.Time{previous, between, want.Add(-time.Second)} {
-				require.Equal(t, want, cronzone.Next(*spec, from).UTC(), "seed %d: %s after %s", seed, text, from)
+				require.Equal(t, want, schedule.NextInZone(*spec, from).UTC(), "seed %d: %s after %s", seed, text, from)
 			}
 			previous = want
 		}
-		require.False(t, cronzone.Next(*spec, previous).Before(end), "seed %d: %s fires again after %s", seed, text, previous)
+		require.False(t, schedule.NextInZone(*spec, previous).Before(end), "seed %d: %s fires again after %s", seed, text, previous)
 	}
 }

@@ -1,5 +1,4 @@
-// Package cronzone finds the times of a cron expression in a time zone.
-package cronzone
+package schedule
 
 import (
 	"time"
@@ -7,14 +6,16 @@ import (
 	"github.com/dapr/kit/cron"
 )
 
+// This file finds the times of a cron expression in a time zone.
+
 // everyHour has the bits of cron.SpecSchedule.Hour for all hours of a day.
 const everyHour = 1<<24 - 1
 
-// Next returns the first time after previous that matches, or zero.
+// NextInZone returns the first time after previous that matches, or zero.
 //
 // A schedule with fixed hours follows the wall clock when that changes. A time that occurs twice matches only the first
 // time, and the times that are skipped match once, at the end of the gap. A schedule for every hour keeps its rhythm.
-func Next(spec cron.SpecSchedule, previous time.Time) time.Time {
+func NextInZone(spec cron.SpecSchedule, previous time.Time) time.Time {
 	const years = 6 // the library looks as far
 	hasFixedHours := spec.Hour&everyHour != everyHour
 	from := previous.Truncate(time.Second).Add(time.Second)
