@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // HTTPEndpoint gives a name to an external HTTP service, so that apps can invoke
@@ -67,7 +67,7 @@ func withoutLogin(address string) string {
 	if at := strings.LastIndex(address, "@"); at >= 0 {
 		address = "***" + address[at:]
 	}
-	return credential.Mask(address)
+	return secrettext.Mask(address)
 }
 
 // tlsPairs returns the TLS documents that are set, by field name.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // ResolvedComponent is a Component after its secrets, environment variables and
@@ -66,8 +66,8 @@ func (s ResolvedComponent) Property(name string) (string, bool) {
 }
 
 // Hider returns what removes the component's secrets from the errors and the log of its driver.
-func (s ResolvedComponent) Hider() *credential.Hider {
-	return credential.NewHider(maps.Clone(s.Metadata), s.SecretKeys) // some drivers change their settings
+func (s ResolvedComponent) Hider() *secrettext.Hider {
+	return secrettext.NewHider(maps.Clone(s.Metadata), s.SecretKeys) // some drivers change their settings
 }
 
 // HideSecrets replaces the component's secrets in the error of a driver.

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // providers has the types of components whose provider has another name in OpenTelemetry's conventions.
@@ -33,7 +33,7 @@ type about struct {
 	// model is empty if the component uses the default of its driver.
 	model      string
 	attributes []attribute.KeyValue
-	secrets    *credential.Hider
+	secrets    *secrettext.Hider
 }
 
 func describe(spec component.Spec) about {

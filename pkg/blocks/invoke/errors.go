@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const codeDirectInvoke = "ERR_DIRECT_INVOKE"
@@ -29,7 +29,7 @@ func errNoTarget() *apierror.Error {
 // errInvoke is the error of a call that got no response from the target.
 func errInvoke(target string, err error) *apierror.Error {
 	const format = "failed to invoke, id: %s, err: %w"
-	target = credential.Mask(target) // A URL may have a password, and apps log this error.
+	target = secrettext.Mask(target) // A URL may have a password, and apps log this error.
 	if admission.IsBusy(err) {
 		return admission.Relay(fmt.Errorf(format, target, withoutCode{err}))
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // maxShown is how much of a value a page shows, in bytes.
@@ -36,7 +36,7 @@ func assets() fs.FS {
 func (s *Server) parseTemplates() {
 	s.templates = template.Must(template.New("").Funcs(template.FuncMap{
 		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
-		"icon": icon, "mask": credential.Mask, "json": formatted, "rate": perSecond, "health": attention.HealthOf,
+		"icon": icon, "mask": secrettext.Mask, "json": formatted, "rate": perSecond, "health": attention.HealthOf,
 		"metric": metricName, "kind": kindOf, "cause": causeOf,
 		"size":   func(bytes int) string { return quantity.Format(int64(bytes)) },
 		"extent": extent,
@@ -94,7 +94,7 @@ func icon(name string) template.HTML {
 
 // causeOf returns an error without the wrappers of the SDKs, and without credentials. errorType may be "".
 func causeOf(errorType, message string) string {
-	return credential.Mask((&workflows.Fault{Type: errorType, Message: message}).Cause())
+	return secrettext.Mask((&workflows.Fault{Type: errorType, Message: message}).Cause())
 }
 
 // extent gives the size of a value, and says if formatted cuts it.

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/panics"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -117,7 +117,7 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 			v, err := store.Get(ctx, key)
 			l.Keys[i] = keyRow{Key: key, Preview: preview(v.Data), ETag: v.ETag, Size: len(v.Data)}
 			if err != nil {
-				l.Keys[i].Problem = credential.Mask(err.Error())
+				l.Keys[i].Problem = secrettext.Mask(err.Error())
 			}
 			return nil
 		})

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -139,7 +139,7 @@ func (s *span) Indent() []struct{} { return make([]struct{}, min(s.Depth, maxInd
 func (s *span) Took() time.Duration { return s.End.Sub(s.Begin) }
 
 // Message says why the span has failed.
-func (s *span) Message() string { return credential.Mask(cmp.Or(s.Tags[zipkin.ErrorTag], "failed")) }
+func (s *span) Message() string { return secrettext.Mask(cmp.Or(s.Tags[zipkin.ErrorTag], "failed")) }
 
 // Attributes returns the tags that the page does not show in another form.
 func (s *span) Attributes() map[string]string {

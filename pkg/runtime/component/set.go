@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/svid"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // Kind tells a Set how to open the components of a building block.
@@ -86,7 +86,7 @@ type Instance[T io.Closer] struct {
 	// users counts the calls that use the component, plus closing from the moment at which it takes no more.
 	users   atomic.Int64
 	unused  chan struct{}     // gets a value when only closing is left
-	secrets *credential.Hider // for the error of Close; may be nil
+	secrets *secrettext.Hider // for the error of Close; may be nil
 	svids   *svid.Source      // those with which the component was opened; may be nil
 	leaving context.Context   //nolint:containedctx // cancelled when the component is about to be closed
 	leave   context.CancelFunc
@@ -222,7 +222,7 @@ func (s *Set[T]) Put(ctx context.Context, name string, open func(context.Context
 	return s.put(ctx, name, nil, open)
 }
 
-func (s *Set[T]) put(ctx context.Context, name string, secrets *credential.Hider, open func(context.Context) (T, error)) error {
+func (s *Set[T]) put(ctx context.Context, name string, secrets *secrettext.Hider, open func(context.Context) (T, error)) error {
 	start := time.Now()
 	ended, err := s.begin(ctx, name)
 	if err != nil {
@@ -287,7 +287,7 @@ func (s *Set[T]) begin(ctx context.Context, name string) (ended func(), err erro
 	}
 }
 
-func (s *Set[T]) replace(ctx context.Context, name string, component T, secrets *credential.Hider) {
+func (s *Set[T]) replace(ctx context.Context, name string, component T, secrets *secrettext.Hider) {
 	leaving, leave := context.WithCancel(context.Background())
 	s.mu.Lock()
 	old := s.open[name]

@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 const (
@@ -102,7 +101,7 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 
 // shown returns one line without secrets, because an error can quote the error page of an app.
 func (r *Recorder) shown(text string) string {
-	return fmt.Sprintf("%.*s", maxShown, strings.Join(strings.Fields(credential.Mask(r.Hide(text))), " "))
+	return fmt.Sprintf("%.*s", maxShown, strings.Join(strings.Fields(secrettext.Mask(r.Hide(text))), " "))
 }
 
 // shownError is shown for the error of a symptom. That of an event quotes the app's response, which can echo the request.

@@ -13,7 +13,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -35,7 +35,7 @@ type Receivers struct {
 }
 
 // Add returns the status of a subscription, or of a binding if topic is empty. The caller must call remove.
-func (l *Receivers) Add(component, topic string, secrets *credential.Hider) (s *Receiving, remove func()) {
+func (l *Receivers) Add(component, topic string, secrets *secrettext.Hider) (s *Receiving, remove func()) {
 	s = &Receiving{component: component, topic: topic, secrets: secrets, failures: make(map[string]failure)}
 	l.statuses.Store(s, nil)
 	return s, func() { l.statuses.Delete(s) }
@@ -54,7 +54,7 @@ func (l *Receivers) Describe(res *runtimev1.GetMetadataResponse) {
 // Receiving says whether one subscription or binding receives. It is safe for concurrent use.
 type Receiving struct {
 	component, topic string
-	secrets          *credential.Hider
+	secrets          *secrettext.Hider
 
 	mu sync.Mutex
 	// failures has the last failure of each part. The whole is the part "".

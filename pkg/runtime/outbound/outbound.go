@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // ErrTimeout is wrapped by the error of an attempt that timed out.
@@ -50,7 +50,7 @@ type Target struct {
 	// error. It is nil outside "dapr test".
 	Fault func(context.Context) error
 	// Secrets are removed from the error of each attempt. They may be nil.
-	Secrets *credential.Hider
+	Secrets *secrettext.Hider
 
 	driver   bool         // a panic becomes an error, even without a timeout
 	identity *svid.Source // for a driver's authentication; may be nil

@@ -27,7 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -95,7 +95,7 @@ func (s *session) useHTTP(ctx context.Context, e resource.MCPEndpoint, o Options
 	settings := map[string]string{"url": h.URL}
 	maps.Copy(settings, w.headers)
 	maps.Copy(settings, secret)
-	s.web, s.secrets = w, credential.NewHider(settings, secret)
+	s.web, s.secrets = w, secrettext.NewHider(settings, secret)
 
 	client := &http.Client{Transport: w}
 	s.transport = &mcp.StreamableClientTransport{Endpoint: h.URL, HTTPClient: client, MaxEventSize: o.MaxMessage, DisableStandaloneSSE: true}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -30,7 +30,7 @@ func (s *session) useProgram(ctx context.Context, p *resource.MCPStdio, o Option
 	if err != nil {
 		return err
 	}
-	s.secrets, s.maxMessage = credential.NewHider(values, secret), min(s.maxMessage, mcp.DefaultMaxLineLength)
+	s.secrets, s.maxMessage = secrettext.NewHider(values, secret), min(s.maxMessage, mcp.DefaultMaxLineLength)
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { // those that an envRef may not name
 		variable = strings.ToUpper(variable)
 		return strings.HasPrefix(variable, "DAPR_") || strings.HasPrefix(variable, "APP_API_TOKEN=")
@@ -48,7 +48,7 @@ func (s *session) useProgram(ctx context.Context, p *resource.MCPStdio, o Option
 // programLog logs what a program writes to its standard error.
 type programLog struct {
 	log     *slog.Logger
-	secrets *credential.Hider
+	secrets *secrettext.Hider
 	limit   *rate.Limiter
 	line    []byte
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/system/version"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -37,7 +37,7 @@ type session struct {
 	sdk *mcp.ClientSession
 	// web is nil for a program.
 	web        *webClient
-	secrets    *credential.Hider
+	secrets    *secrettext.Hider
 	maxMessage int
 	// end ends what the transport has started.
 	end     context.CancelFunc

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // Span is the span of one tool call with all its attempts, by OpenTelemetry's conventions for MCP.
@@ -44,7 +44,7 @@ func (s Span) End(c *Client, arguments, result json.RawMessage, err error) {
 	if !s.span.IsRecording() {
 		return
 	}
-	var secrets *credential.Hider
+	var secrets *secrettext.Hider
 	if c != nil {
 		session := c.latest.Load()
 		secrets = session.secrets
@@ -74,7 +74,7 @@ func (s Span) End(c *Client, arguments, result json.RawMessage, err error) {
 	tracing.End(s.span, err)
 }
 
-func (s Span) record(name string, value json.RawMessage, secrets *credential.Hider) {
+func (s Span) record(name string, value json.RawMessage, secrets *secrettext.Hider) {
 	if s.contentLimit == 0 {
 		return
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // Broker is an open pub/sub component.
@@ -30,7 +30,7 @@ type Broker struct {
 	Name, Type    string
 	PublishTarget *outbound.Target  // applies the outbound resiliency policies to publishes
 	AppTarget     *outbound.Target  // applies the inbound resiliency policies to deliveries to the app
-	Secrets       *credential.Hider // redacts the component's secrets from errors that bypass the two targets
+	Secrets       *secrettext.Hider // redacts the component's secrets from errors that bypass the two targets
 	features      []contrib.Feature
 	Scopes        Scopes
 	AppID         string

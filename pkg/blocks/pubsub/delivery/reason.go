@@ -7,7 +7,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // This file passes on the reason that a subscriber has given for failing an event.
@@ -34,7 +34,7 @@ func withReason(err error) error {
 // responseToStore returns the response body for a dead letter. It stays as it is, even if binary, unless it has secrets.
 func (c *Consumer) responseToStore(err error) []byte {
 	text := responseText(err)
-	if masked := credential.Mask(c.report.Symptoms.Hide(text)); masked != text {
+	if masked := secrettext.Mask(c.report.Symptoms.Hide(text)); masked != text {
 		return []byte(masked)
 	}
 	return responseOf(err)

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -78,7 +78,7 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 	for _, app := range apps {
 		if app.Starting {
 			found = append(found, doctor.Finding{
-				Check: appsCheck, Level: doctor.Info, Found: "the app " + app.ID + " is still starting", Why: credential.Mask(app.Health.Why), NotChecked: "the app " + app.ID,
+				Check: appsCheck, Level: doctor.Info, Found: "the app " + app.ID + " is still starting", Why: secrettext.Mask(app.Health.Why), NotChecked: "the app " + app.ID,
 			})
 		}
 		if app.Down {
@@ -127,7 +127,7 @@ func awaitStarts(ctx context.Context, check func(context.Context) []doctor.Findi
 }
 
 func findingOf(item attention.Item, src source.Source) doctor.Finding {
-	f := doctor.Finding{Check: attentionCheck, Level: doctor.Warning, Found: item.Title, Why: credential.Mask(item.Text), Fix: item.Command(src)}
+	f := doctor.Finding{Check: attentionCheck, Level: doctor.Warning, Found: item.Title, Why: secrettext.Mask(item.Text), Fix: item.Command(src)}
 	if item.Unknown { // the user may only lack a token or a right
 		f.Level = doctor.Info
 		f.NotChecked = item.Unread

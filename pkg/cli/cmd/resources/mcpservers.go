@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
@@ -36,7 +36,7 @@ cluster. JSON and YAML output contains their whole specification.`,
 		createdFormat:   time.DateTime,
 		row: func(r kubernetes.Resource, created, age string) []string {
 			transport, address := transportOf(r.Spec)
-			return []string{r.Namespace, r.Name, transport, credential.Mask(address), strings.Join(r.Scopes, ","), created, age}
+			return []string{r.Namespace, r.Name, transport, secrettext.Mask(address), strings.Join(r.Scopes, ","), created, age}
 		},
 	})
 	cmd.Short = "List the MCP servers in a directory, or in a Kubernetes cluster"

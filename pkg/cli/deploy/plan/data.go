@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // Data says where a project keeps its data. It has no secret. A deployment stores its JSON form in the cluster, and an
@@ -142,7 +142,7 @@ func addressIn(text string) string {
 	}
 	text = text[strings.LastIndex(text, "@")+1:]
 	text, _, _ = strings.Cut(text, "?")
-	return credential.Mask(text)
+	return secrettext.Mask(text)
 }
 
 // setting returns the zero value if the component lacks the setting.

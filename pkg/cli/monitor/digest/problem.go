@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
 )
 
 // longestText limits the first line of a problem, in characters. An error can quote a whole page of HTML.
@@ -61,7 +60,7 @@ func withoutNumbers(text string) string {
 }
 
 func oneLine(text string) string {
-	return strings.Join(strings.Fields(credential.Mask(fmt.Sprintf("%.*s", longestText, text))), " ")
+	return strings.Join(strings.Fields(secrettext.Mask(fmt.Sprintf("%.*s", longestText, text))), " ")
 }
 
 // joined joins the texts that are not empty.

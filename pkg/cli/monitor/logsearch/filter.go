@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -145,7 +145,7 @@ func (f *Filter) masked(l Line) string {
 	if l.Origin == "app" {
 		return l.Before
 	}
-	return credential.Mask(l.Before)
+	return secrettext.Mask(l.Before)
 }
 
 func (f *Filter) keep(lines ...Line) {

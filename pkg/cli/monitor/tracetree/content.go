@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
@@ -48,7 +48,7 @@ type Item struct {
 }
 
 // Text returns the whole text. Masking it takes longer than all parsing, so that waits until it is shown.
-func (i Item) Text() string { return credential.Mask(i.text) }
+func (i Item) Text() string { return secrettext.Mask(i.text) }
 
 // Read parses the content of the call.
 func (c *Call) Read() *Content {
@@ -131,7 +131,7 @@ func (t Turn) Brief(characters int) string {
 		words = append(words, strings.TrimSpace(item.Label+" "+item.text))
 	}
 	// Some credentials are recognized by what follows them, so Mask sees more than is shown.
-	return shorten(credential.Mask(shorten(strings.Join(words, " "), characters+maskedAhead)), characters)
+	return shorten(secrettext.Mask(shorten(strings.Join(words, " "), characters+maskedAhead)), characters)
 }
 
 func shorten(text string, characters int) string {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // Node is a span at its place in the tree.
@@ -64,7 +64,7 @@ func inTreeOrder(all []*Node) (ordered []*Node) {
 // Has reports whether a span has the text in what is shown of it.
 func Has(s zipkin.Span, search *regexp.Regexp) bool {
 	for _, value := range s.Tags {
-		if search.MatchString(value) && search.MatchString(credential.Mask(value)) { // else a search could spell out what is masked
+		if search.MatchString(value) && search.MatchString(secrettext.Mask(value)) { // else a search could spell out what is masked
 			return true
 		}
 	}

@@ -1,24 +1,22 @@
-package credential
+package secrettext
 
 import (
 	"errors"
 	"strings"
 	"sync"
-
-	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // Hider replaces the secrets of one component with asterisks. A nil Hider changes nothing. It is safe for
 // concurrent use.
 type Hider struct {
-	secrets func() *secrettext.Values // most components never fail, so it looks for them on its first use
+	secrets func() *Values // most components never fail, so it looks for them on its first use
 }
 
 // NewHider returns the Hider for the settings of a component, which must not change afterwards. It knows the values
 // of the settings that are named in fromStore, those of settings such as redisPassword, and the credentials within
 // all values, such as the password in a URL. Of the last two, it also hides the parts that a parser has split off.
 func NewHider(settings, fromStore map[string]string) *Hider {
-	return &Hider{sync.OnceValue(func() *secrettext.Values { return secrettext.InSettings(settings, fromStore) })}
+	return &Hider{sync.OnceValue(func() *Values { return InSettings(settings, fromStore) })}
 }
 
 // Text returns the text without the secrets.
@@ -43,7 +41,7 @@ func (h *Hider) Err(err error) error {
 
 // around returns the text of an error without the secrets, but with all of the error's advice.
 func (h *Hider) around(text string, err error) string {
-	advice, _ := errors.AsType[secrettext.Advice](err)
+	advice, _ := errors.AsType[Advice](err)
 	before, after, found := strings.Cut(text, string(advice))
 	if !found {
 		return h.Text(text)

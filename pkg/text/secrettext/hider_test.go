@@ -1,4 +1,4 @@
-package credential_test
+package secrettext_test
 
 import (
 	"errors"
@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
-func hiderOf(name, value string) *credential.Hider {
-	return credential.NewHider(map[string]string{name: value}, map[string]string{"stored": "vault"})
+func hiderOf(name, value string) *secrettext.Hider {
+	return secrettext.NewHider(map[string]string{name: value}, map[string]string{"stored": "vault"})
 }
 
 func TestHiderText(t *testing.T) {
@@ -49,7 +49,7 @@ func TestHiderKeepsTheCause(t *testing.T) {
 	assert.EqualError(t, err, "send ***: EOF")
 	assert.ErrorIs(t, err, io.EOF)
 	assert.Same(t, failed, hiderOf("password", "other").Err(failed))
-	assert.Same(t, failed, (*credential.Hider)(nil).Err(failed))
+	assert.Same(t, failed, (*secrettext.Hider)(nil).Err(failed))
 }
 
 func TestHiderLog(t *testing.T) {

@@ -1,4 +1,4 @@
-package credential_test
+package secrettext_test
 
 import (
 	"net/url"

@@ -1,11 +1,11 @@
-package credential_test
+package secrettext_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/credential"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 func TestMask(t *testing.T) {
@@ -30,12 +30,12 @@ func TestMask(t *testing.T) {
 		`jwt= password="a b"`:                                        `jwt= ***`,
 		`{"cookie": "a=b; c=d"}`:                                     `{"cookie": ***}`,
 	} {
-		assert.Equal(t, want, credential.Mask(text))
+		assert.Equal(t, want, secrettext.Mask(text))
 	}
 	for _, text := range []string{
 		`Get "http://localhost:3500/users/a@example.com": EOF`, `read the secret: not found`, `secretStore=vault key=cart`,
 		`password authentication failed for user "shop"`, `invalid token: expired`, `max_tokens=100`,
 	} {
-		assert.Equal(t, text, credential.Mask(text))
+		assert.Equal(t, text, secrettext.Mask(text))
 	}
 }
