@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/canonicaljson"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // A changed input is shown to the user as two excerpts, of the recorded and the new input, with at most maxShown
@@ -61,7 +61,7 @@ func target(router *protos.TaskRouter, ownApp string) string {
 // canonical returns the call with its JSON input normalized (sorted keys, no spacing, no needless escapes), so that
 // formatting does not count as a change. An empty input becomes null, and other input that is not JSON stays as it is.
 func (c call) canonical() call {
-	c.input = canonicaljson.Format(cmp.Or(c.input, "null"), "")
+	c.input = secrettext.CanonicalJSON(cmp.Or(c.input, "null"), "")
 	return c
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/canonicaljson"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // A random value in an input says nothing about the order of steps. It can equal the recorded value of another step by
@@ -57,7 +57,7 @@ func (r randomPart) blank(value string) string {
 		fields[name] = json.RawMessage(r.fields[name].blank(string(field)))
 	}
 	text, _ := json.Marshal(fields) // Each field is JSON.
-	return canonicaljson.Format(string(text), "")
+	return secrettext.CanonicalJSON(string(text), "")
 }
 
 // fieldsOf returns nil unless a text is a JSON object.

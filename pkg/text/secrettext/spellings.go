@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/canonicaljson"
 )
 
 // escapes returns a value as it is, and as it appears in a JSON string, a query and a path.
@@ -48,7 +46,7 @@ func NewReplacer(secrets []string, placeholder string) *strings.Replacer {
 	var all []string
 	for _, secret := range secrets {
 		escaped := inJSON(secret)
-		minimal := canonicaljson.Format(`"`+escaped+`"`, "")
+		minimal := CanonicalJSON(`"`+escaped+`"`, "")
 		all = append(all, escapes(secret)...)
 		all = append(all, minimal[1:len(minimal)-1], strings.ReplaceAll(escaped, "/", `\/`), base64.StdEncoding.EncodeToString([]byte(secret)))
 	}

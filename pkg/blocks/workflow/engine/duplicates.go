@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/canonicaljson"
+	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 // A client that misses the response to a start sends the request again, and a short instance has completed by then. Nothing in
@@ -53,7 +53,7 @@ func inputDigest(start *event) []byte {
 	if carried := workflowhistory.AddedField(start, firstInputField, firstInputVersion); carried != nil {
 		return carried
 	}
-	input := canonicaljson.Format(cmp.Or(start.GetExecutionStarted().GetInput().GetValue(), "null"), "")
+	input := secrettext.CanonicalJSON(cmp.Or(start.GetExecutionStarted().GetInput().GetValue(), "null"), "")
 	sum := sha256.Sum256([]byte(traceParent.ReplaceAllLiteralString(input, "")))
 	return sum[:]
 }

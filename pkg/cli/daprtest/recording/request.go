@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/canonicaljson"
 )
 
 const (
@@ -34,8 +33,8 @@ func canonical(q testapi.Question) testapi.Question {
 		q.Body = strings.ReplaceAll(q.Body, "--"+params["boundary"], "--boundary")
 	}
 	q.Header = nil
-	q.Body = canonicaljson.Format(q.Body, "  ")
-	q.ResponseFormat = testapi.JSON(canonicaljson.Format(string(q.ResponseFormat), ""))
+	q.Body = secrettext.CanonicalJSON(q.Body, "  ")
+	q.ResponseFormat = testapi.JSON(secrettext.CanonicalJSON(string(q.ResponseFormat), ""))
 	parameters := strings.Split(q.Query, "&")
 	slices.SortStableFunc(parameters, func(a, b string) int {
 		a, _, _ = strings.Cut(a, "=")
@@ -57,7 +56,7 @@ func canonical(q testapi.Question) testapi.Question {
 		m.ToolCalls = slices.Clone(m.ToolCalls)
 		for j := range m.ToolCalls {
 			call := &m.ToolCalls[j]
-			call.Arguments = testapi.JSON(canonicaljson.Format(string(call.Arguments), ""))
+			call.Arguments = testapi.JSON(secrettext.CanonicalJSON(string(call.Arguments), ""))
 			renumber(&call.ID)
 		}
 		renumber(&m.ToolCallID)

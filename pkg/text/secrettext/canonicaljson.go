@@ -1,5 +1,4 @@
-// Package canonicaljson gives equal JSON values the same text, so that they can be compared.
-package canonicaljson
+package secrettext
 
 import (
 	"encoding/json"
@@ -7,9 +6,11 @@ import (
 	"unicode/utf8"
 )
 
-// Format returns JSON with sorted keys, uniform spacing and no needless escapes. With the indent "", it has no spacing.
+// This file gives equal JSON values the same text, so that they can be compared.
+
+// CanonicalJSON returns JSON with sorted keys, uniform spacing and no needless escapes. With the indent "", it has no spacing.
 // Format returns any other text as it is.
-func Format(text, indent string) string {
+func CanonicalJSON(text, indent string) string {
 	var value any
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber() // a float would make two large ids equal
