@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/home"
 	"github.com/hyperdapr/dapr/pkg/text/envfile"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
@@ -117,7 +116,7 @@ func (k *known) secret(value string) {
 }
 
 func (k *known) variable(name, value string) {
-	isName := secretname.Mentions(name) || secretname.KindOf(name) != secretname.None
+	isName := secrettext.MentionsName(name) || secrettext.NameKindOf(name) != secrettext.NoSecretName
 	isSecret := isName && !filepath.IsAbs(value)
 	if isSecret {
 		k.public = append(k.public, name)

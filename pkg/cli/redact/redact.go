@@ -13,7 +13,6 @@ import (
 	"unicode/utf16"
 
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
 
 // minCut is the size of the shortest text that counts as truncated if it has an ellipsis, and maxStump how much
@@ -97,7 +96,7 @@ func (c copier) all(name string, value []byte) string {
 
 // value copies the next value, and returns it if it is a string.
 func (c copier) value(name string) string {
-	if secretname.Mentions(name) {
+	if secrettext.MentionsName(name) {
 		var raw json.RawMessage
 		_ = c.in.Decode(&raw) // the input is valid
 		_, err := strconv.ParseUint(strings.Trim(string(raw), `"`), 10, 32)

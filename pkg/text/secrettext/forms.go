@@ -4,8 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
 
 // Placeholder takes the place of a secret, except where the caller supplies its own.
@@ -18,11 +16,11 @@ const keys = `(?:\b|\\n)(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*|(?:sk-|[sr]k_(?:live|te
 // forms find a secret by what surrounds it. It is their group. A text that was cut ends with an ellipsis.
 var forms = sync.OnceValue(func() []*regexp.Regexp {
 	const (
-		name   = `(?i)` + secretname.InText
+		name   = `(?i)` + NameInText
 		equals = `(?: ?= ?|\\?": ?)`
-		quoted = `\\"(?:[^\\]|\\[^"])*(?:\\"|…$)|"(?:[^"\\]|\\.)*(?:"|…$)|'(?:` + secretname.InText + `='[^']*'|[^'\\]|\\.)*(?:'|…$)`
+		quoted = `\\"(?:[^\\]|\\[^"])*(?:\\"|…$)|"(?:[^"\\]|\\.)*(?:"|…$)|'(?:` + NameInText + `='[^']*'|[^'\\]|\\.)*(?:'|…$)`
 		// A value goes on after what announces the next secret, which no later form would find without that.
-		announced = `(?:Bearer|Basic) |` + secretname.InText + equals + `(?:` + quoted + `)?`
+		announced = `(?:Bearer|Basic) |` + NameInText + equals + `(?:` + quoted + `)?`
 	)
 	return []*regexp.Regexp{
 		regexp.MustCompile(`://[^\s/:"]*:((?:[^\s"\d]|\d+[^\s"\d/])[^\s"]*|\d+)(?:@|…$)`), // digits and a slash are a port
@@ -33,7 +31,7 @@ var forms = sync.OnceValue(func() []*regexp.Regexp {
 		regexp.MustCompile(name + equals + `(` + quoted + `|\{[^}]*\}|(?:` + announced + `|[^\s;&"\\])+)`),
 		regexp.MustCompile(name + `:((?:\[?(?:Bearer|Basic) )?[^\s:]\S*)`), // a struct or a map of Go
 		regexp.MustCompile(`\b(?:Bearer|Basic) ([\w.~+/=-]{16,})`),
-		regexp.MustCompile(`(?i)` + secretname.CompoundInText + equals + `(` + quoted + `)`), // only quotes show its end
+		regexp.MustCompile(`(?i)` + CompoundNameInText + equals + `(` + quoted + `)`), // only quotes show its end
 	}
 })
 
@@ -51,7 +49,7 @@ var (
 		return []*regexp.Regexp{
 			regexp.MustCompile(`^\s*([A-Za-z0-9+/]*[G-Zg-z+/][A-Za-z0-9+/]{55,}={0,2})\s*$`), // a line of a private key in a log
 			regexp.MustCompile(keys),
-			regexp.MustCompile(`(?i)` + secretname.InProse + `'?: +('[^']*'|"[^"]*"|\S+)`),
+			regexp.MustCompile(`(?i)` + NameInProse + `'?: +('[^']*'|"[^"]*"|\S+)`),
 			regexp.MustCompile(`(?i)(?:authorization|cookie)\\?["']?: ?\[?(\\?"[^"]*"|'[^']*'|(?:token|api-?key|bearer|basic) \S+)`),
 			regexp.MustCompile(`(?i)cookie: +((?:[^\s;]+; *)*\S+)`),
 		}

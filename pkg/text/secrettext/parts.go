@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
 
 const (
@@ -117,7 +115,7 @@ type syntax struct{ nextURL, inURL, portAndPath, inDSN, inPairs *regexp.Regexp }
 
 var connectionStrings = sync.OnceValue(func() syntax {
 	const (
-		name     = `(?i)` + secretname.InText + `\s*=\s*`
+		name     = `(?i)` + NameInText + `\s*=\s*`
 		nextPair = `;\s*\w[\w ]*=|[&,\s]\s*\w+\s*=|;?\s*$`
 	)
 	return syntax{

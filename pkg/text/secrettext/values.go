@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
 
 // minLength is the size of the shortest value that is hidden, in bytes. Shorter ones are in every text.
@@ -27,9 +25,9 @@ func InSettings(settings, fromStore map[string]string) *Values {
 	for name, value := range settings {
 		_, stored := fromStore[name]
 		switch kind := kindOf(name, value); {
-		case kind == secretname.Single, kind == secretname.Ambiguous:
+		case kind == SingleName, kind == AmbiguousName:
 			passwords = append(passwords, value)
-		case kind == secretname.Compound, stored:
+		case kind == CompoundName, stored:
 			whole = append(whole, value) // it may be a connection string, whose host must stay readable
 		}
 		whole = append(whole, within(value)...)
@@ -63,21 +61,21 @@ func InAnyEncoding(secrets []string) *Values {
 	return v
 }
 
-// kindOf is secretname.KindOf with the exceptions for the settings of components.
-func kindOf(name, value string) secretname.Kind {
+// kindOf is NameKindOf with the exceptions for the settings of components.
+func kindOf(name, value string) NameKind {
 	lower := strings.ReplaceAll(strings.ToLower(name), "_", "")
 	endsWith := func(endings ...string) bool {
 		return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(lower, ending) })
 	}
 	switch {
 	case strings.Contains(value, "PRIVATE KEY"):
-		return secretname.Single
+		return SingleName
 	case value == "true", value == "false", endsWith("partitionkey", "orderingkey", "routingkey", "sentinelkey", "publickey"),
 		endsWith("clientkey"),        // without a private key in it, it is the path of a file
 		endsWith("connectionstring"): // it may have no credential, and within finds those that it has
-		return secretname.None
+		return NoSecretName
 	}
-	return secretname.KindOf(name)
+	return NameKindOf(name)
 }
 
 // within returns the credentials in a connection string or a list of URLs.

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
 
 // ParseFlags is flags.Parse for the command line of a server, in which -name means --name. The value of a flag stays as
@@ -84,7 +83,7 @@ func (s stray) warning() string {
 		return fmt.Sprintf("%s, and --%s is %s: a switch takes its value after an equals sign, as in --%[2]s=%[4]s", ignored, flag.Name, value, s.text)
 	case flag.Value.Type() == "bool":
 		return fmt.Sprintf("%s, and --%s is %s", ignored, flag.Name, value)
-	case secretname.KindOf(flag.Name) != secretname.None:
+	case secrettext.NameKindOf(flag.Name) != secrettext.NoSecretName:
 		return fmt.Sprintf("an argument after the value of --%s is ignored: if it is a part of that value, put quotes around both", flag.Name)
 	}
 	return fmt.Sprintf("%s, and --%s is %.200q", ignored, flag.Name, secrettext.Mask(value))

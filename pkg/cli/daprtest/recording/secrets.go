@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
-	"github.com/hyperdapr/dapr/pkg/text/secrettext/secretname"
 )
 
 // wildcard takes the place of a credential. In a recorded request, it matches any text within a line.
@@ -29,7 +28,7 @@ const (
 )
 
 type patterns struct {
-	// ambiguous, cursor and id match the result of secretname.Plain.
+	// ambiguous, cursor and id match the result of secrettext.PlainName.
 	ambiguous, cursor, id *regexp.Regexp
 	// word and fileName match values that are usually data.
 	word, fileName *regexp.Regexp
@@ -49,35 +48,35 @@ var compiled = sync.OnceValue(func() patterns {
 	}
 })
 
-// kindOf is secretname.KindOf with the exceptions for what a replay needs: cursors, and the working directory.
-func kindOf(name, value string) secretname.Kind {
-	plainName := secretname.Plain(name)
+// kindOf is secrettext.NameKindOf with the exceptions for what a replay needs: cursors, and the working directory.
+func kindOf(name, value string) secrettext.NameKind {
+	plainName := secrettext.PlainName(name)
 	isPath := strings.HasPrefix(value, "/") || filepath.IsAbs(value)
 	isDirectory := isPath && (plainName == "pwd" || plainName == "oldpwd")
 	if isDirectory || compiled().cursor.MatchString(plainName) {
-		return secretname.None
+		return secrettext.NoSecretName
 	}
-	return secretname.KindOf(name)
+	return secrettext.NameKindOf(name)
 }
 
 // hasCredential reports whether a setting, a header or a variable has a credential.
-func hasCredential(name, value string) bool { return kindOf(name, value) != secretname.None }
+func hasCredential(name, value string) bool { return kindOf(name, value) != secrettext.NoSecretName }
 
 // isCredential is stricter than hasCredential: a short "session" is usually data, and so is any "key" outside a query.
 // A "token" that is a word is a currency or a part of a text.
 func isCredential(f secrettext.Field) bool {
-	name := secretname.Plain(f.Name)
+	name := secrettext.PlainName(f.Name)
 	if compiled().ambiguous.MatchString(name) && compiled().word.MatchString(f.Value) {
 		return false
 	}
 	looksRandom := len(f.Value) >= minGenerated && !compiled().fileName.MatchString(f.Value) && (f.InQuery || !strings.HasSuffix(name, "key"))
 	kind := kindOf(f.Name, f.Value)
-	return kind != secretname.None && (looksRandom || kind != secretname.Ambiguous)
+	return kind != secrettext.NoSecretName && (looksRandom || kind != secrettext.AmbiguousName)
 }
 
 // differsBetweenRuns reports whether a field of a request is a credential or a generated id.
 func differsBetweenRuns(f secrettext.Field) bool {
-	return isCredential(f) || len(f.Value) >= minGenerated && compiled().id.MatchString(secretname.Plain(f.Name))
+	return isCredential(f) || len(f.Value) >= minGenerated && compiled().id.MatchString(secrettext.PlainName(f.Name))
 }
 
 // secrets is a set of values that no file may have, wherever they occur.
@@ -91,10 +90,10 @@ func (s secrets) add(value string) {
 		return
 	}
 	s[value] = true
-	if scheme, token, found := strings.Cut(value, " "); found && slices.Contains([]string{"bearer", "basic", "token", "apikey"}, secretname.Plain(scheme)) {
+	if scheme, token, found := strings.Cut(value, " "); found && slices.Contains([]string{"bearer", "basic", "token", "apikey"}, secrettext.PlainName(scheme)) {
 		s.add(token)
 		decoded, _ := base64.StdEncoding.DecodeString(token) // only that of Basic is
-		if _, password, found := strings.Cut(string(decoded), ":"); found && secretname.Plain(scheme) == "basic" {
+		if _, password, found := strings.Cut(string(decoded), ":"); found && secrettext.PlainName(scheme) == "basic" {
 			s.add(password)
 		}
 	}
@@ -102,10 +101,10 @@ func (s secrets) add(value string) {
 
 // addSetting adds the credentials in a setting, a header or a variable.
 func (s secrets) addSetting(name, value string) {
-	if strings.HasSuffix(secretname.Plain(name), "cookie") {
+	if strings.HasSuffix(secrettext.PlainName(name), "cookie") {
 		for _, pair := range strings.FieldsFunc(value, func(r rune) bool { return r == ';' || r == ',' }) {
 			key, content, _ := strings.Cut(pair, "=")
-			isAttribute := slices.Contains([]string{"path", "domain", "expires", "maxage", "samesite", "priority"}, secretname.Plain(key))
+			isAttribute := slices.Contains([]string{"path", "domain", "expires", "maxage", "samesite", "priority"}, secrettext.PlainName(key))
 			if !isAttribute && !compiled().word.MatchString(content) {
 				s.add(strings.Trim(content, `"`))
 			}
