@@ -24,7 +24,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
 )
 
 // Modes of a sidecar.
@@ -287,9 +286,9 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.Var(&profilePort, "profile-port", "port of the profiling server")
 	f.BoolVar(&o.EnableProfiling, "enable-profiling", false, "serve profiles for pprof on the profiling port")
 	f.StringVar(&o.UnixDomainSocket, "unix-domain-socket", "", "directory for unix domain sockets, which replace the ports of the HTTP and gRPC APIs")
-	pathflag.Var(f, &o.ResourcesPaths, "resources-path", "directory with YAML files of resources; can be repeated")
+	spelling.PathsVar(f, &o.ResourcesPaths, "resources-path", "directory with YAML files of resources; can be repeated")
 	f.StringVar(&componentsPath, "components-path", "", "deprecated: use --resources-path")
-	pathflag.Var(f, &o.ConfigPaths, "config", "Configuration file; can be repeated, and later files override earlier ones")
+	spelling.PathsVar(f, &o.ConfigPaths, "config", "Configuration file; can be repeated, and later files override earlier ones")
 	f.BoolVar(&strict, "strict-components", false, "exit if a component cannot be opened at startup, instead of retrying (default in Kubernetes)")
 	f.StringVar(&o.AllowedOrigins, "allowed-origins", "", "origins whose web pages may call the API (CORS), separated by commas; * means all")
 	f.Var(&maxBody, "max-body-size", "largest request body, such as 4Mi")

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/digest"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 type runOptions struct {
@@ -234,7 +234,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.StringVarP(&o.UnixDomainSocket, "unix-domain-socket", "u", "", "Directory for Unix domain sockets, which the APIs use instead of ports")
 
 	flags.StringVarP(&o.Config, "config", "c", "", "File with the Configuration (default: ~/.dapr/config.yaml)")
-	pathflag.Var(flags, &o.ResourcesPaths, "resources-path", "Directory with components and other resources; repeatable (default: ~/.dapr/components)")
+	spelling.PathsVar(flags, &o.ResourcesPaths, "resources-path", "Directory with components and other resources; repeatable (default: ~/.dapr/components)")
 	flags.StringVarP(&opts.componentsPath, "components-path", "d", "", "Deprecated: use --resources-path")
 	flags.BoolVar(&opts.localRedis, "local-redis", true, "Start the embedded Redis if a component expects Redis on this machine and nothing listens there")
 	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of a placement service to use instead of the built-in one, separated by commas; empty turns actors off")
@@ -245,7 +245,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
 	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")
 	flags.BoolVar(&opts.rawApp, rawAppFlag, false, "Pass the output of the app through unchanged, without a prefix")
-	pathflag.Var(flags, &o.Watch, "watch", "File or directory whose changes restart the app; repeatable")
+	spelling.PathsVar(flags, &o.Watch, "watch", "File or directory whose changes restart the app; repeatable")
 	flags.StringSliceVar(&o.WatchIgnore, watchIgnoreFlag, nil, "Pattern of watched files to ignore, as in .gitignore; repeatable")
 	flags.StringVar(&opts.terminal, terminalFlag, "", "ID of the app that gets the terminal, for example for a debugger")
 	cmdutil.CommandLineOnly(flags, terminalFlag) // an id is of one project

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // transferOptions are the flags of export and import.
@@ -48,7 +48,7 @@ func (opts *transferOptions) addFlags(cmd *cobra.Command) {
 	flags.StringSliceVarP(&opts.stores, "store", "s", nil, "Name of a state store of the source; repeatable (default: all)")
 	flags.BoolVar(&opts.force, "force", false, "Continue although something could change the state meanwhile")
 	flags.StringVar(&opts.runFile, "run-file", "", "Run file that has the app's resources, Configuration and variables, or its directory")
-	pathflag.Var(flags, &opts.resourcesPaths, "resources-path", "Directory with the app's components; repeatable (default: as in the run file, or ~/.dapr/components)")
+	spelling.PathsVar(flags, &opts.resourcesPaths, "resources-path", "Directory with the app's components; repeatable (default: as in the run file, or ~/.dapr/components)")
 	flags.StringVarP(&opts.config, "config", "c", "", "File with the app's Configuration (default: as in the run file, or ~/.dapr/config.yaml)")
 	flags.StringVar(&opts.scheduler, schedulerFlag, "", "Addresses of the app's scheduler, if that is not the built-in one")
 	flags.BoolVar(&opts.localRedis, "local-redis", true, "Start the embedded Redis if a component expects Redis on this machine and nothing listens there")

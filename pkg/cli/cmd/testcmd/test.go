@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 type options struct {
@@ -104,7 +104,7 @@ func (opts *options) define(cmd *cobra.Command) {
 	flags.IntVarP(&opts.own.AppPort, "app-port", "p", -1, "Port that the command listens on; 0 is a free one, which it gets in APP_PORT; -1 is none")
 	cmdutil.EnumVar(cmd, &opts.own.AppProtocol, "app-protocol", "P", "http", "Protocol of that port", runner.AppProtocols()...)
 	flags.StringVarP(&opts.own.Config, "config", "c", "", "File with the Configuration of the command's sidecar (default: that of the first app, or ~/.dapr/config.yaml)")
-	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Directory with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
+	spelling.PathsVar(flags, &opts.own.ResourcesPaths, "resources-path", "Directory with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a resource that is not replaced, mocked, recorded or replayed, or a URL that apps may invoke; repeatable")
 	flags.StringSliceVar(&opts.world.Mock, "mock", nil, "Name of an app, an HTTPEndpoint, a binding, a conversation component or an MCPServer that is replaced by a mock; repeatable")
 	flags.StringVar(&opts.answers, "answers", "", "File with a list of answers for mocks, set before the apps start; everything that it names is mocked")

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/workflowcheck"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 type checkOptions struct {
@@ -75,7 +75,7 @@ directory, and needs no running app.`,
 	flags.BoolVar(&opts.strict, "strict", false, "Also fail if the input or target app of a step has changed")
 	flags.StringVar(&opts.from, "from", "", "Check the histories in this directory")
 	flags.StringVar(&opts.save, "save", "", "Write the histories, with the app's data, to this directory")
-	pathflag.Var(flags, &opts.resources, "resources-path", "Directory with the components that the command expects; repeatable (default: ~/.dapr/components)")
+	spelling.PathsVar(flags, &opts.resources, "resources-path", "Directory with the components that the command expects; repeatable (default: ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a secret store that the command may read; repeatable")
 	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Timeout for the command to connect its worker")
 	flags.DurationVar(&opts.turnTimeout, "turn-timeout", workflowcheck.DefaultTurnTimeout, "Timeout for the worker to respond to one turn")

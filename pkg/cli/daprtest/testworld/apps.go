@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // envKeys lists the variables that components may read. If it is empty, they may read all.
@@ -257,7 +257,7 @@ func (e *environment) configureSidecars(apps []runner.RunOptions, res *resources
 			return err
 		}
 		app.ResourcesPaths = []string{directory}
-		app.Isolation.Args = []string{"--config", pathflag.Quote(config)}
+		app.Isolation.Args = []string{"--config", spelling.QuotePath(config)}
 		e.addBrokerVariables(app)
 	}
 	if !e.opts.Keep {

@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
 )
 
 // sidecarArgs returns the sidecar's arguments. Tools that read the process list expect
@@ -34,7 +33,7 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 			args = append(args, "--"+name)
 		}
 	}
-	text("config", pathflag.Quote(o.Config))
+	text("config", spelling.QuotePath(o.Config))
 	text("app-protocol", o.AppProtocol)
 	text("dapr-listen-addresses", o.ListenAddresses)
 	text("allowed-origins", o.AllowedOrigins)
@@ -43,7 +42,7 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 	number("app-max-concurrency", o.AppMaxConcurrency)
 	text("placement-host-address", withPort(o.PlacementHostAddress, localPort(runtime.GOOS, 50005, 6050)))
 	for _, path := range o.ResourcesPaths {
-		text("resources-path", pathflag.Quote(path))
+		text("resources-path", spelling.QuotePath(path))
 	}
 	flag("app-ssl", o.AppSSL)
 	text("max-body-size", o.MaxBodySize)

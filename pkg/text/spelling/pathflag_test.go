@@ -1,4 +1,4 @@
-package pathflag_test
+package spelling_test
 
 import (
 	"os"
@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/text/spelling/pathflag"
+	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 func TestCommas(t *testing.T) {
@@ -16,15 +16,15 @@ func TestCommas(t *testing.T) {
 		require.NoError(t, os.Mkdir(dir, 0o755))
 	}
 	for given, want := range map[string][]string{
-		"Doe, Jo":               {"a", "Doe, Jo"},
-		"a,b":                   {"a", "a", "b"},
-		"b,none":                {"a", "b", "none"},
-		pathflag.Quote("a,b"):   {"a", "a,b"},
-		pathflag.Quote(`a "b"`): {"a", `a "b"`},
+		"Doe, Jo":                   {"a", "Doe, Jo"},
+		"a,b":                       {"a", "a", "b"},
+		"b,none":                    {"a", "b", "none"},
+		spelling.QuotePath("a,b"):   {"a", "a,b"},
+		spelling.QuotePath(`a "b"`): {"a", `a "b"`},
 	} {
 		var paths []string
 		flags := pflag.NewFlagSet("test", pflag.ContinueOnError)
-		pathflag.Var(flags, &paths, "path", "folders")
+		spelling.PathsVar(flags, &paths, "path", "folders")
 		require.NoError(t, flags.Parse([]string{"--path", "a", "--path", given}))
 		require.Equal(t, want, paths)
 		require.NotContains(t, flags.FlagUsages(), "default")
