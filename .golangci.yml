@@ -169,7 +169,7 @@ linters:
     warn-unused: false
     rules:
       # The rules of forbidigo do not apply to main packages.
-      - path: ^(cmd/[^/]+|embed/(pack(chart|licenses)?|internal/packimage)|docs/(gen|man)|test/(bench|check|cluster|e2e|kubernetes/(probe|fakescheduler)|platforms|sdks/orders)(/.*)?)/[^/]+\.go$
+      - path: ^(cmd/[^/]+|embed/pack(chart|image|licenses)?|docs/(gen|man)|test/(bench|check|cluster|e2e|kubernetes/(probe|fakescheduler)|platforms|sdks/orders)(/.*)?)/[^/]+\.go$
         linters: [forbidigo]
       - path: ^test/
         linters: [depguard]
@@ -186,12 +186,8 @@ linters:
       # The first version of the conversation API has to work as long as apps use it.
       - linters: [staticcheck]
         text: Conversation(Input|Request|Response|Result) is deprecated
-      # These tests cannot import the internal packages of pkg/, so they use the forwarders.
-      - path: ^test/(clock|stores/raced)/
-        linters: [staticcheck]
-        text: This package stays for programs that import it
       # Their function literals are the bodies of tests.
-      - path: (workflow/(engine|activity)/[^/]+|scheduler/demand|scheduler/internal/pgstore/[^/]+|storemove/(loss|sign)|workload/workload)_test\.go$
+      - path: (workflow/(engine|activity)/[^/]+|scheduler/demand|scheduler/pgstore/[^/]+|storemove/(loss|sign)|workload/workload)_test\.go$
         linters: [thelper]
       # Their functions are the bodies of tests, and the faults that those cause.
       - path: ^test/(brokers|components)/.*recovery_test\.go$

@@ -98,8 +98,9 @@ check: ## test and lint what depends on the changes since BASE (main); SLOW=1 ad
 # of Kubernetes' clientset, which takes a minute to compile. The slowest packages start first.
 QUICK := ./test/portable ./pkg/cli/machine/runner \
 	$(addprefix ./pkg/controlplane/,placement scheduler sentry injector operator local) \
-	$(addprefix ./pkg/runtime/,invoke workflow/engine state state/sqlite pubsub actor actor/host binding secret resiliency httpapi grpcapi sidecar) \
-	$(addprefix ./pkg/cli/,cmd/run runfile lint standalone/install standalone/process) ./pkg/resource ./pkg/security
+	$(addprefix ./pkg/blocks/,invoke workflow/engine state pubsub actor actor/host binding secret) \
+	$(addprefix ./pkg/runtime/,resiliency httpapi grpcapi) ./pkg/drivers/state/sqlite ./pkg/sidecar \
+	$(addprefix ./pkg/cli/,cmd/run lint machine/runfile machine/install machine/process) ./pkg/resource ./pkg/security
 
 # In the default directory of macOS, the paths of unix domain sockets would be too long.
 test-quick: ## test the main packages of all programs, and the main job with real processes (needs only Go)

@@ -35,7 +35,7 @@ jobs:
             packages: ./cmd/... ./embed/... ./pkg/...
           # The packages with code for Windows. Tests of the others assume Unix paths, file modes or a Redis server.
           - os: windows-2025
-            packages: ./pkg/system/... ./pkg/network/socket ./pkg/protocol/instances ./pkg/cli/iostreams ./pkg/cli/standalone/...
+            packages: ./pkg/system/... ./pkg/network/socket ./pkg/network/freeport ./pkg/network/idleconn ./pkg/network/sameuser ./pkg/protocol/instances ./pkg/cli/iostreams ./pkg/cli/layout ./pkg/cli/sidecarapi ./pkg/cli/machine/apps ./pkg/cli/machine/install ./pkg/cli/machine/local ./pkg/cli/machine/logs ./pkg/cli/machine/process ./pkg/cli/machine/runner
     env:
       CGO_ENABLED: "0"
       GOFLAGS: -trimpath -tags=grpcnotrace,disable_grpc_modules -gcflags=all=-dwarf=false

@@ -28,7 +28,7 @@ var moreReads = map[string][]string{
 // targetInputs lists, for the targets of make in suites, the files and directories that concern them besides their own package.
 var targetInputs = map[string][]string{
 	"test-kubernetes":  {"cmd", "embed", "pkg", "go.mod", "samples/hello", "test/cluster", "test/helpers/keda", "test/helpers/netpolicy"},
-	"test-regressions": {"cmd", "pkg/controlplane", "pkg/internal", "pkg/runtime", "go.mod"},
+	"test-regressions": {"cmd", "pkg/controlplane", "pkg/sidecar", "pkg/drivers", "pkg/blocks", "pkg/runtime", "pkg/history", "pkg/protocol", "go.mod"},
 	"test-release":     {"cmd", "embed", "pkg", "go.mod", "install", "Makefile"},
 	"test-site":        {"docs", "README.md"},
 }

@@ -14,31 +14,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// bodyReaders are the functions in pkg/runtime that read the body of an API request without httpapi.DecodeJSON, each with
+// bodyReaders are the functions of the sidecar that read the body of an API request without httpapi.DecodeJSON, each with
 // the reason why no field of it can be ignored without a sign.
 var bodyReaders = map[string]string{
-	"actor.invoke":                         "the body is the app's",
-	"crypto.stream":                        "the body is the app's",
-	"binarystore.set":                      "the body is the app's",
-	"invoke.setBody":                       "the body is the app's",
-	"metadata.putMetadata":                 "the body is the app's",
-	"middleware.pipeline":                  "it passes the body on to the route",
-	"pubsub.publish":                       "the body is the app's",
-	"state/internal/transfer.batchHandler": "the body is binary, and an unknown version or flag is an error",
-	"state.saveBytes":                      "the body is the app's",
-	"workflow.start":                       "the body is the app's",
-	"workflow.raise":                       "the body is the app's",
-	"workflow.raiseOrStart":                "the body is the app's",
-	"internal/retrieval/storeapi.decode":   "it calls Form.CheckBody",
-	"pubsub.publishBulk":                   "it calls jsonbody.Unmarshal",
-	"state.query":                          "Block.Query calls Form.Check",
+	"blocks/actor.invoke":                "the body is the app's",
+	"blocks/crypto.stream":               "the body is the app's",
+	"blocks/binarystore.set":             "the body is the app's",
+	"blocks/invoke.setBody":              "the body is the app's",
+	"sidecar/metadata.putMetadata":       "the body is the app's",
+	"blocks/middleware.pipeline":         "it passes the body on to the route",
+	"blocks/pubsub.publish":              "the body is the app's",
+	"blocks/state/transfer.batchHandler": "the body is binary, and an unknown version or flag is an error",
+	"blocks/state.saveBytes":             "the body is the app's",
+	"blocks/workflow.start":              "the body is the app's",
+	"blocks/workflow.raise":              "the body is the app's",
+	"blocks/workflow.raiseOrStart":       "the body is the app's",
+	"blocks/retrieval.decode":            "it calls Form.CheckBody",
+	"blocks/pubsub.publishBulk":          "it calls jsonbody.Unmarshal",
+	"blocks/state.query":                 "Block.Query calls Form.Check",
 }
 
 // TestJSONBodiesHaveOneDecoder finds the routes that could bypass the check for unknown fields.
 func TestJSONBodiesHaveOneDecoder(t *testing.T) {
 	var found []string
 	sources(t, func(file string, _ *token.FileSet, parsed *ast.File) {
-		name, ok := strings.CutPrefix(file, "pkg/runtime/")
+		name, ok := inSidecar(file)
 		servesAPI := slices.ContainsFunc(parsed.Imports, func(i *ast.ImportSpec) bool { return strings.HasSuffix(i.Path.Value, `/httpapi"`) })
 		if !ok || !servesAPI || strings.HasSuffix(name, "_test.go") || strings.HasSuffix(path.Dir(name), "test") {
 			return

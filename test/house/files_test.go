@@ -146,7 +146,7 @@ func TestPackageNames(t *testing.T) {
 func TestComponentsPageListsAllDrivers(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root, "docs", "reference", "components.md"))
 	require.NoError(t, err)
-	sources, err := filepath.Glob(filepath.Join(root, "pkg", "runtime", "components", "*.go"))
+	sources, err := filepath.Glob(filepath.Join(root, "pkg", "drivers", "*.go"))
 	require.NoError(t, err)
 	found := 0
 	for _, file := range sources {

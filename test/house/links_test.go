@@ -50,7 +50,7 @@ func TestMonitoringImportsNoHelm(t *testing.T) {
 	var checked []string
 	for _, p := range packages(t) {
 		dir := strings.TrimPrefix(p.ImportPath, modulePath()+"/")
-		if !strings.HasPrefix(dir, "pkg/cli/internal/monitoring/") {
+		if !strings.HasPrefix(dir, "pkg/cli/monitor/") && !strings.HasPrefix(dir, "pkg/cli/client/") {
 			continue
 		}
 		checked = append(checked, p.Name)
@@ -58,5 +58,5 @@ func TestMonitoringImportsNoHelm(t *testing.T) {
 			t.Errorf("%s imports Helm, which is slow to build: do not import doctor or installer, and let the caller pass a function", dir)
 		}
 	}
-	require.Contains(t, checked, "commandline")
+	require.Contains(t, checked, "source")
 }

@@ -14,8 +14,8 @@ import (
 func TestBlocksKnowOnlyTheHooks(t *testing.T) {
 	checked := 0
 	sources(t, func(path string, fset *token.FileSet, file *ast.File) {
-		name, ok := strings.CutPrefix(path, "pkg/runtime/")
-		if !ok || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "sidecar/") || strings.HasPrefix(name, "internal/daprtest/testhooks/") {
+		name, ok := inSidecar(path)
+		if !ok || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "sidecar/") || strings.HasPrefix(name, "runtime/testhooks/") {
 			return
 		}
 		checked++

@@ -92,7 +92,7 @@ func (s *sources) readers(t *testing.T, packages ...string) []*source {
 func (s *sources) mentions(t *testing.T, packages ...string) func(name string) bool {
 	t.Helper()
 	linked := s.closure(t, packages, func(_, imported string) bool {
-		listsAllNames := imported == ownModule+"/pkg/resource/catalog" || strings.HasPrefix(imported, ownModule+"/pkg/internal/settings")
+		listsAllNames := strings.HasPrefix(imported, ownModule+"/pkg/resource/") || strings.HasPrefix(imported, ownModule+"/pkg/text/")
 		return !listsAllNames && (strings.HasPrefix(imported, libraryModule) || strings.HasPrefix(imported, ownModule))
 	})
 	return func(name string) bool {

@@ -466,8 +466,8 @@ func TestChartFiles(t *testing.T) {
 		}
 		return nil
 	}))
-	require.NoFileExists(t, filepath.Join("..", "..", "..", "embed", "chart", "Chart.lock"))
-	_, err := os.Stat(filepath.Join("..", "..", "..", "embed", "chart", "crds", "components.yaml"))
+	require.NoFileExists(t, filepath.Join("..", "..", "..", "..", "embed", "chart", "Chart.lock"))
+	_, err := os.Stat(filepath.Join("..", "..", "..", "..", "embed", "chart", "crds", "components.yaml"))
 	require.NoError(t, err)
 }
 

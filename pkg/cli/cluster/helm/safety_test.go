@@ -178,7 +178,7 @@ func TestEveryServicePortNamesItsProtocol(t *testing.T) {
 // The directory is what "helm template --include-crds" and "helm install" take: as
 // it lies there, without anything that this package does to it.
 func TestThePlainChart(t *testing.T) {
-	plain, err := loader.Load(filepath.Join("..", "..", "..", "embed", "chart"))
+	plain, err := loader.Load(filepath.Join("..", "..", "..", "..", "embed", "chart"))
 	require.NoError(t, err)
 	require.NoError(t, plain.Validate())
 	install := action.NewInstall(action.NewConfiguration())
