@@ -92,7 +92,7 @@ func Open(ctx context.Context, o Options, l *slog.Logger) (Resolver, error) {
 	if err := r.Init(ctx, md); err != nil {
 		return nil, fmt.Errorf("name resolution %s: %w", o.Driver, err)
 	}
-	if strings.EqualFold(spec.Type, multicast.Type) { // the driver only announces; package mdnsquery says why
+	if strings.EqualFold(spec.Type, multicast.Type) { // the driver only announces; mdnsquery.go says why
 		withoutRegistry := newLocal(l)
 		withoutRegistry.announcer = r
 		return withoutRegistry, nil

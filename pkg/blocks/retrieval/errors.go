@@ -1,5 +1,6 @@
 // Package retrieval has what the APIs of the search and vector blocks share: the errors of drivers, the options of
-// writes, the limits of JSON objects, and the HTTP form of their messages.
+// writes, the limits of JSON objects, and the HTTP form of their messages. It also has the background work of their
+// drivers.
 package retrieval
 
 import (

@@ -130,7 +130,7 @@ func (d deliveries) awaitWorker(ctx context.Context) error {
 	return nil
 }
 
-// deliver runs an operation, and gives its error the meaning that package eventtarget has for it.
+// deliver runs an operation, and gives its error the meaning that package events has for it.
 func (d deliveries) deliver(ctx context.Context, metric string, operation func(context.Context) error) error {
 	// The app has work even if its worker has yet to connect.
 	d.block.o.Work.Touch()

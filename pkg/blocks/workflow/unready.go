@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
-// This file applies the decisions of package standby. A replica that runs activities although its app is not ready hosts
+// This file applies the decisions of standby.go. A replica that runs activities although its app is not ready hosts
 // one more actor type, which has no actors, so that no other replica steps back for it. An older sidecar never hosts that
 // type, and so counts as ready.
 

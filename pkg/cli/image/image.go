@@ -1,5 +1,5 @@
-// Package image builds Dapr's container image from the Linux programs, without a
-// container engine, and saves it to a file or pushes it to a registry.
+// Package image builds Dapr's container image from the Linux programs, without a container engine, and saves it to a
+// file or pushes it to a registry. It also reads a finished image from an archive or a registry.
 package image
 
 import (

@@ -1,5 +1,5 @@
-// Package lint finds mistakes in resource files and run files. It starts nothing and needs no
-// network.
+// Package lint finds mistakes in resource files and run files. It starts nothing and needs no network. Only
+// AddRejectedValues runs daprd.
 package lint
 
 import (

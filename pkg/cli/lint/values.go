@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/valuecheck"
 )
 
-// This file adds the values that a sidecar rejects to the result of package lint. The CLI has no drivers, so
+// This file adds the values that a sidecar rejects to the result. The CLI has no drivers, so
 // it asks its daprd, which it does not install for that.
 
 // timeout limits the check of all resources.

@@ -96,7 +96,7 @@ type member struct {
 	acknowledged uint64
 	// heartbeat is the version of a heartbeat that has no response yet.
 	heartbeat *uint64
-	// standing is nil for a sidecar that takes no checks of package reachability. It is set before the first report.
+	// standing is nil for a sidecar that takes no checks of its reachability. It is set before the first report.
 	standing *standing
 }
 

@@ -1,5 +1,5 @@
-// Package workersdk has the table of Dapr's SDKs: how a workflow worker of each is recognized, and how it behaves.
-// Other packages ask for a property of an SDK, and do not branch on its language.
+// Package workersdk has the table of Dapr's SDKs: how a workflow worker of each is recognized, and how it behaves. Other
+// packages ask for a property of an SDK, and do not branch on its language. It also reads the SDKs' stack traces.
 //
 // A stored history does not name its SDK, so package workflowhistory infers what it needs from the events alone.
 package workersdk

@@ -1,13 +1,14 @@
-// Package socket makes reads and writes of network connections cheaper.
+package socket
+
+import "net"
+
+// This file makes reads and writes of network connections cheaper.
 //
 // Go tells its scheduler about each read and write, because a system call may block. A thread of Go then
 // wakes up to look for blocked calls. In a program that passes on small messages, this takes a tenth of the
 // CPU time or more. But Go's sockets never block, so this package makes the same calls without the scheduler.
 //
 // The build tag plainsockets turns this off, for the benchmark in test/bench/README.md.
-package socket
-
-import "net"
 
 type listener struct{ net.Listener }
 

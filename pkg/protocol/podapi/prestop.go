@@ -1,6 +1,7 @@
-// Package podapi has what the injector and the sidecar agree on for the preStop hook, from which a native sidecar
-// learns that its pod is terminating.
 package podapi
+
+// This file has what the injector and the sidecar agree on for the preStop hook, from which a native sidecar
+// learns that its pod is terminating.
 
 const (
 	// PreStopFlag is the flag of daprd, without dashes, that makes it the hook.

@@ -1,6 +1,3 @@
-// Package scaling gives the demand of apps to KEDA, in its protocol for external scalers.
-//
-// KEDA has no certificate of our authority. So whoever reaches a scaler may ask about any app, and learns only counts.
 package scaling
 
 import (
@@ -16,6 +13,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
+
+// This file gives the demand of apps to KEDA, in its protocol for external scalers.
+//
+// KEDA has no certificate of our authority. So whoever reaches a scaler may ask about any app, and learns only counts.
 
 const service = "externalscaler.ExternalScaler"
 

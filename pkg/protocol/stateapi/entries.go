@@ -1,5 +1,3 @@
-// Package stateapi is the protocol in which "dapr state export" and "import" move an app's rows, and its entries in
-// the scheduler, through a transfer sidecar.
 package stateapi
 
 import (
@@ -9,6 +7,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
+
+// This file is the protocol in which "dapr state export" and "import" move an app's rows, and its entries in
+// the scheduler, through a transfer sidecar.
 
 // ModeFlag is the flag of daprd, without its dashes, that makes a transfer sidecar. The flag needs DAPR_API_TOKEN. It has
 // no environment variable, because an older daprd would ignore that and run the app's work.

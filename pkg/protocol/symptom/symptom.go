@@ -1,5 +1,6 @@
 // Package symptom has the JSON in which a sidecar reports what keeps failing or stands still. The list of what needs
-// attention is made of it.
+// attention is made of it. The package also has the notices for "dapr run", and what the sidecar adds to its metadata
+// for the CLI.
 package symptom
 
 import "time"

@@ -1,7 +1,3 @@
-// Package driverreport records why a subscription or an input binding gets no events.
-//
-// A block sees the errors that a driver returns. Many drivers go on in the background after they have subscribed. They
-// reach the block through the context of that call, with Report, Mention and Restart. These do nothing with another context.
 package driverreport
 
 import (
@@ -15,6 +11,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
+
+// This file records why a subscription or an input binding gets no events.
+//
+// A block sees the errors that a driver returns. Many drivers go on in the background after they have subscribed. They
+// reach the block through the context of that call, with Report, Mention and Restart. These do nothing with another context.
 
 const (
 	// relapse is how soon after a success a failure continues the last one. Some servers accept a subscription

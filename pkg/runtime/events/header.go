@@ -1,5 +1,3 @@
-// Package events puts the metadata of an event into headers: those of a call of the app, and that of a broker's
-// message. Metadata can have any names and values, and headers cannot.
 package events
 
 import (
@@ -14,6 +12,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
+
+// This file puts the metadata of an event into headers: those of a call of the app, and that of a broker's
+// message. Metadata can have any names and values, and headers cannot.
 
 const (
 	// MetadataPrefix begins the name of a header that has metadata of an event.

@@ -1,4 +1,5 @@
-// Package memory divides the sidecar's memory limit among the kinds of work that keep data in memory.
+// Package memory divides the sidecar's memory limit among the kinds of work that keep data in memory. It also sets the
+// pace of garbage collection, and reports saturation.
 package memory
 
 // Share is the part of the memory limit that belongs to one kind of work. Work that holds one share while it needs

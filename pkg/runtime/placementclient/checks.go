@@ -43,7 +43,7 @@ func (v *view) replicated(appID string) bool {
 	return false
 }
 
-// offerChecks returns the metadata with which the sidecar offers the protocol extension of package reachability, or
+// offerChecks returns the metadata with which the sidecar offers the protocol extension for reachability, or
 // nil.
 func (c *Client) offerChecks() metadata.MD {
 	if c.o.Checker == nil {

@@ -45,7 +45,7 @@ type stream struct {
 
 	orders chan *placementv1.PlacementOrder
 	acks   chan *placementv1.Host
-	// checks and findings are nil unless both ends know package reachability.
+	// checks and findings are nil unless both ends know the checks of reachability.
 	checks   chan placementapi.Check
 	findings chan placementapi.Finding
 	// reported has the types of the last report. After open, only send uses it.

@@ -1,5 +1,5 @@
-// Package atomicfile replaces files so that readers see either the complete old
-// content or the complete new content.
+// Package atomicfile replaces files so that readers see either the complete old content or the complete new content.
+// WriteNew creates a file, and never replaces one.
 package atomicfile
 
 import (

@@ -1,4 +1,5 @@
-// Package celexpr compiles the expressions that users write in the language CEL.
+// Package celexpr compiles the expressions that users write in the language CEL. It also evaluates them on JSON
+// documents.
 package celexpr
 
 import (

@@ -1,5 +1,5 @@
 // Package secrettext finds secrets in text and replaces them. It serves the sidecar's errors, logs and spans, the CLI's
-// output, "dapr mcp" and the recordings of "dapr test". Package secretname judges the names beside the values.
+// output, "dapr mcp" and the recordings of "dapr test". names.go judges the names beside the values.
 //
 // A secret is recognized by its form or by its value. How much may be replaced depends on who reads the result:
 //

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
-// This file has the metrics of publish and subscribe, and tells the user about each dropped event.
+// This file tells the user about each dropped event.
 
 // Reporter tells the user what has happened to events, through logs, metrics, traces and diagnostics. Tracer and
 // Symptoms may be nil.

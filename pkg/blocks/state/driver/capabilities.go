@@ -1,5 +1,6 @@
 // Package driver is the contract between the state block and its drivers. Every driver implements the Store of
-// components-contrib. Capabilities lists all that a driver may do beyond that.
+// components-contrib. Capabilities lists all that a driver may do beyond that. The other files have what many drivers
+// share: batches, rules for keys, scans and raw rows.
 package driver
 
 import (

@@ -50,7 +50,7 @@ func (svc *Service) ServeKeyUsage(w http.ResponseWriter, r *http.Request) error 
 		case s.Can.Lister != nil:
 			usage.Keys, usage.Count = svc.awaitCensus(ctx, s)
 		case usage.Actors != stateapi.ActorsUnset || len(usage.Keys) > 1:
-			usage.Count = &stateapi.KeyCount{Error: "the store has no cheap way to list its keys"} // See package keyscan.
+			usage.Count = &stateapi.KeyCount{Error: "the store has no cheap way to list its keys"} // See driver.KeyScanner.
 		}
 		all = append(all, usage)
 	}

@@ -33,7 +33,7 @@ type KeysPage struct {
 	Token string
 }
 
-// Keys is KeysOnDemand for a caller that must not start an expensive scan: see package keyscan.
+// Keys is KeysOnDemand for a caller that must not start an expensive scan: see driver.KeyScanner.
 func (s *Store) Keys(ctx context.Context, r KeysRequest) (KeysPage, error) {
 	if s.Can.Lister == nil {
 		return KeysPage{}, s.NoListerError()

@@ -26,7 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// With onFailure, a turn that would fail its instance is not committed, and the instance stalls. Package reopen
+// With onFailure, a turn that would fail its instance is not committed, and the instance stalls. Package retry
 // continues such an instance, or a failed one, and this file gives it the record, the worker and the commit.
 
 // stallForFailure returns the stall that takes the place of a turn's events, or nil.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SignPropagated signs the last chunk of a history from package propagation, which is this app's own.
+// SignPropagated signs the last chunk of a history from engine.PropagatedHistory, which is this app's own.
 // h may be nil.
 func (s *Signer) SignPropagated(h *protos.PropagatedHistory) error {
 	if s == nil || len(h.GetChunks()) == 0 {

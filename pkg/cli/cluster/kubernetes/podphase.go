@@ -2,8 +2,6 @@ package kubernetes
 
 import corev1 "k8s.io/api/core/v1"
 
-// This file reads from a pod whether the pod is meant to run, and which volumes and variables its sidecar has.
-
 // PodEnded reports whether no container of a pod will run again, such as after an eviction or the completion of a Job.
 // Such a pod stays until somebody deletes it.
 func PodEnded(pod *corev1.Pod) bool {

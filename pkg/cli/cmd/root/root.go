@@ -106,7 +106,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	cmd.SetOut(f.IOStreams.Out)
 	cmd.SetErr(warnings{f})
 	cmd.SetFlagErrorFunc(flagError)
-	// Package completion replaces cobra's command.
+	// NewCmdCompletion replaces cobra's command.
 	cmd.CompletionOptions.DisableDefaultCmd = true
 
 	cmd.Flags().BoolVarP(&showVersion, "version", "v", false, "Print the versions of the CLI and of the runtime")

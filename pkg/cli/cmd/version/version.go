@@ -1,4 +1,4 @@
-// Package version implements "dapr version".
+// Package version implements "dapr version". It also has "dapr build-info".
 package version
 
 import (

@@ -1,4 +1,5 @@
-// Package apps lists, restarts and stops the apps that run on this machine.
+// Package apps lists, restarts and stops the apps that run on this machine. It also keeps the starts and crashes of
+// each, and the apps that have no sidecar.
 package apps
 
 import (

@@ -1,5 +1,5 @@
 // Package sqlitefile is the SQLite database of a search or vector store. Several processes share its file, which the
-// first write creates.
+// first write creates. The package also opens the SQLite drivers of components-contrib on such a file.
 package sqlitefile
 
 import (

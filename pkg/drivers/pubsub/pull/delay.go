@@ -1,4 +1,3 @@
-// Package pull has a queue whose values become available after a pause.
 package pull
 
 import (
@@ -10,6 +9,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
+
+// This file has a queue whose values become available after a pause.
 
 // DelayQueue keeps values until they are due. Any goroutine may add values, and one takes them.
 type DelayQueue[T any] struct {

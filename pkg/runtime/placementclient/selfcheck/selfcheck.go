@@ -1,5 +1,5 @@
 // Package selfcheck finds out what a sidecar cannot reach, so that placement can give its actors to other replicas. It
-// is the sidecar's end of package reachability. It probes only after a call has failed, or when placement asks.
+// is the sidecar's end of placement's checks of reachability. It probes only after a call has failed, or when placement asks.
 package selfcheck
 
 import (

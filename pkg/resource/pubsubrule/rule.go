@@ -1,5 +1,3 @@
-// Package pubsubrule compiles a rule of a Subscription, for the sidecar and for "dapr lint". It also computes the id and
-// the input that a rule's target gets for an event, and reads the limits on a Subscription's concurrency and rate.
 package pubsubrule
 
 import (
@@ -13,6 +11,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
+
+// This file compiles a rule of a Subscription, for the sidecar and for "dapr lint". It also computes the id and
+// the input that a rule's target gets for an event, and reads the limits on a Subscription's concurrency and rate.
 
 // maxName limits the names in a target, in bytes. The actor API has the same limit.
 const maxName = 1024

@@ -1,5 +1,3 @@
-// Package conns makes calls wait for a pool's open connections while the server refuses further ones. The pools of
-// pgx, database/sql and go-redis fail such calls, although one of their connections is free a moment later.
 package conns
 
 import (
@@ -12,6 +10,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
+
+// This file makes calls wait for a pool's open connections while the server refuses further ones. The pools of
+// pgx, database/sql and go-redis fail such calls, although one of their connections is free a moment later.
 
 const (
 	// growthInterval is the time after a refusal until the pool may try one more connection. The allowance doubles with

@@ -1,5 +1,3 @@
-// Package azureclient binds Azure credentials to the app's SPIFFE identity. The library's credential looks for that
-// identity in the context of each call, but several clients ask for tokens with a context of their own.
 package azureclient
 
 import (
@@ -12,6 +10,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/svid"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
+
+// This file binds Azure credentials to the app's SPIFFE identity. The library's credential looks for that
+// identity in the context of each call, but several clients ask for tokens with a context of their own.
 
 var (
 	methodsField = unexported.Declare[[]azcore.TokenCredential]("sources", unexported.Type[azidentity.ChainedTokenCredential]())

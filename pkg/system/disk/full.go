@@ -1,4 +1,3 @@
-// Package disk recognizes a full disk, names it in errors, and waits until it has room.
 package disk
 
 import (
@@ -14,6 +13,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
+
+// This file recognizes a full disk, names it in errors, and waits until it has room.
 
 const (
 	// Room is how many bytes a disk must have free to count as usable again.

@@ -1,4 +1,5 @@
-// Package retry decides whether and how a workflow instance continues after an uncaught error. It does no I/O of its own.
+// Package retry decides whether and how a workflow instance continues after an uncaught error. It does no I/O of its
+// own. It also makes the history of a rerun.
 //
 // A retry turns a failed step into a slow step: it removes the failure from the history, and the new result is appended
 // later. All other events keep their order, so each step keeps its number. That is safe only if the workflow has not acted on
