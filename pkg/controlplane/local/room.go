@@ -13,7 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -92,7 +92,7 @@ func (s *sweeper) makeRoom(ctx context.Context, topic string) localbroker.Room {
 }
 
 func (s *sweeper) hasRoom(topic string) bool {
-	return retention.HasRoom(s.last.holders[topic].Bytes, s.broker.maxBytes-s.last.held)
+	return topicapi.HasRoom(s.last.holders[topic].Bytes, s.broker.maxBytes-s.last.held)
 }
 
 // sweepIfDue sweeps when half of the space that the last sweep left free is used. So a sweep, which reads the events

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -83,7 +83,7 @@ func TestBusyTopicsLeaveWhatWaits(t *testing.T) {
 	defer stop()
 	s.subscribe(t, "billing", "orders")
 	s.publish(t, "orders", 5, nil)
-	s.publish(t, "dead", 2, nats.Header{retention.OriginKey: {"{}"}})
+	s.publish(t, "dead", 2, nats.Header{topicapi.DeadLetterOriginKey: {"{}"}})
 
 	s.publish(t, "unread", 200, nil)
 	handler := s.subscribe(t, "gallery", "handled")

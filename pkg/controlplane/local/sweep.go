@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // The history of a topic is its events up to the first one that a subscriber has not acknowledged. Without subscribers,
@@ -36,11 +36,11 @@ type sweepResult struct {
 	// left is the size of the stream, and held is the part that is no history.
 	left, held int64
 	// holders has the topics with such events.
-	holders map[string]retention.Holder
+	holders map[string]topicapi.Holder
 }
 
 // largest returns the holder with the most bytes, or the zero value.
-func (r sweepResult) largest() (largest retention.Holder) {
+func (r sweepResult) largest() (largest topicapi.Holder) {
 	for _, h := range r.holders {
 		if h.Bytes > largest.Bytes {
 			largest = h
@@ -74,7 +74,7 @@ func (s *sweeper) sweep(ctx context.Context, stream jetstream.Stream) (sweepResu
 	if err != nil {
 		return sweepResult{}, err
 	}
-	result := sweepResult{held: int64(info.State.Bytes), holders: make(map[string]retention.Holder)}
+	result := sweepResult{held: int64(info.State.Bytes), holders: make(map[string]topicapi.Holder)}
 	var all []history
 	for topic, count := range info.State.Subjects {
 		slowest := slowestOf(consumers, topic)
@@ -161,8 +161,8 @@ func ackFloor(c *jetstream.ConsumerInfo) uint64 {
 	return c.AckFloor.Stream
 }
 
-func holderOf(topic string, slowest *jetstream.ConsumerInfo, bytes int64) retention.Holder {
-	holder := retention.Holder{Topic: topic, Bytes: bytes}
+func holderOf(topic string, slowest *jetstream.ConsumerInfo, bytes int64) topicapi.Holder {
+	holder := topicapi.Holder{Topic: topic, Bytes: bytes}
 	if slowest != nil {
 		holder.Consumer = cmp.Or(slowest.Config.Description, slowest.Name) // a sidecar describes a consumer by its consumerID
 		holder.Broadcast = slowest.Config.Durable == ""
@@ -171,7 +171,7 @@ func holderOf(topic string, slowest *jetstream.ConsumerInfo, bytes int64) retent
 }
 
 // isDeadLetter looks for the header in which a sidecar says where the event has failed.
-func isDeadLetter(header nats.Header) bool { return header.Get(retention.OriginKey) != "" }
+func isDeadLetter(header nats.Header) bool { return header.Get(topicapi.DeadLetterOriginKey) != "" }
 
 // readHistory reads the headers of a topic's history, up to the message with the number last. slowest may be nil.
 func readHistory(ctx context.Context, stream jetstream.Stream, topic string, slowest *jetstream.ConsumerInfo, last uint64) (history, error) {

@@ -34,7 +34,7 @@ var metadataMap = regexp.MustCompile(`(?i)metadata(\(\))?$`)
 func TestEveryMetadataKeyIsDaprsOrAnExtension(t *testing.T) {
 	inLibrary := &source{words: make(map[string]bool)}
 	eachFile(t, libraryDir(t), func(_ string, f *ast.File) { ast.Inspect(f, inLibrary.noteWords) })
-	keys := metadataKeys(t, "../../sidecar", "../../drivers", "../../blocks", "../../runtime", "../../resource", "../../history", "../../protocol")
+	keys := metadataKeys(t, "../../sidecar", "..", "../../blocks", "../../runtime", "../../resource", "../../history", "../../protocol")
 	require.Contains(t, keys, "queueName", "a literal")
 	require.Contains(t, keys, "rate", "a constant")
 	for key, file := range keys {

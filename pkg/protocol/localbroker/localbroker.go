@@ -1,7 +1,7 @@
 // Package localbroker has the names by which a component refers to the message broker that "dapr run" starts.
 package localbroker
 
-import "github.com/hyperdapr/dapr/pkg/protocol/retention"
+import "github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 
 const (
 	// URL is the natsURL that means this broker.
@@ -28,5 +28,5 @@ type Room struct {
 	// Available says that the topic may take more events.
 	Available bool `json:"available"`
 	// Largest is the topic that holds the most space. It is zero if there is none, or if the broker has not looked yet.
-	Largest retention.Holder `json:"largest,omitzero"`
+	Largest topicapi.Holder `json:"largest,omitzero"`
 }

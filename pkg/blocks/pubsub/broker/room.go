@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // ErrFull is wrapped by the error of a publish for which the broker has no room.
@@ -18,10 +18,10 @@ var ErrFull = errors.New("the broker is full")
 // Publish wraps ErrFull at that limit. The methods are called concurrently, and must return when their context ends.
 type RoomMaker interface {
 	// MakeRoom deletes events that no subscriber waits for, if the broker is short of space. It reports whether the topic
-	// may take more events, as retention.HasRoom decides. It returns true if it cannot tell.
+	// may take more events, as topicapi.HasRoom decides. It returns true if it cannot tell.
 	MakeRoom(ctx context.Context, topic string) bool
 	// LargestHolder returns the topic that takes the most space, or false if that is unknown.
-	LargestHolder(ctx context.Context) (retention.Holder, bool)
+	LargestHolder(ctx context.Context) (topicapi.Holder, bool)
 }
 
 const (

@@ -6,12 +6,11 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // OriginKey is the metadata key under which a dead letter records, as JSON, in which subscription it failed and why.
-const OriginKey = retention.OriginKey
+const OriginKey = topicapi.DeadLetterOriginKey
 
 const (
 	originVersion = 1

@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // This file creates consumers, and applies changed settings to existing ones. It never replaces a consumer, because
@@ -26,7 +26,7 @@ func (d *driver) pullConsumer(ctx context.Context, stream, topic string) (jetstr
 	config.Description = d.app
 	config.Durable = name
 	if d.isLocal && d.isTemporary { // otherwise the broker would keep events for it for ever
-		config.InactiveThreshold = retention.AbandonedAfter
+		config.InactiveThreshold = topicapi.AbandonedAfter
 	}
 	if d.settings.AckWait == 0 && name == firstConsumerName(d.app, topic) {
 		config.AckWait = sharedAckWait

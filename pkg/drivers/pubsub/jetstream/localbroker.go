@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // watchLocalBroker ends the publications that wait for a response when the local broker says why it cannot store them.
@@ -50,7 +50,7 @@ func (d *driver) MakeRoom(ctx context.Context, topic string) bool {
 }
 
 // LargestHolder implements broker.RoomMaker.
-func (d *driver) LargestHolder(ctx context.Context) (retention.Holder, bool) {
+func (d *driver) LargestHolder(ctx context.Context) (topicapi.Holder, bool) {
 	room, err := d.askForRoom(ctx, "")
 	return room.Largest, err == nil && room.Largest.Topic != ""
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -36,7 +36,7 @@ const renewScript = `redis.call("HDEL", KEYS[1], ARGV[1]) return redis.call("HSE
 
 // renewHold writes a hold. If the account may not, a broadcast can miss events, and a temporary group stays.
 func (d *driver) renewHold(ctx context.Context, topic, name, after string) {
-	text, _ := json.Marshal(hold{Until: time.Now().Add(retention.AbandonedAfter), After: after}) // a time and a string cannot fail
+	text, _ := json.Marshal(hold{Until: time.Now().Add(topicapi.AbandonedAfter), After: after}) // a time and a string cannot fail
 	_ = d.client.Eval(ctx, renewScript, []string{holdsKey(topic)}, name, text).Err()
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
-	"github.com/hyperdapr/dapr/pkg/protocol/retention"
+	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 var _ broker.RoomMaker = (*driver)(nil)
@@ -59,7 +59,7 @@ func (d *driver) MakeRoom(ctx context.Context, topic string) bool {
 	length, mean, err = d.measure(ctx, topic)
 	used, limit = d.memory(ctx, topic)
 	held := min(length*mean, used) // one large event inflates the mean
-	return err != nil || limit == 0 || retention.HasRoom(held, limit-used)
+	return err != nil || limit == 0 || topicapi.HasRoom(held, limit-used)
 }
 
 // isShort reports whether a server uses over half of its maxmemory.
@@ -83,12 +83,12 @@ func (d *driver) memory(ctx context.Context, topic string) (used, limit int64) {
 }
 
 // LargestHolder implements broker.RoomMaker.
-func (d *driver) LargestHolder(ctx context.Context) (largest retention.Holder, found bool) {
+func (d *driver) LargestHolder(ctx context.Context) (largest topicapi.Holder, found bool) {
 	topics, _ := streams(ctx, d.client, "") // those that it has found in time are better than none
 	for topic := range topics {
 		length, mean, err := d.measure(ctx, topic)
 		if err == nil && length*mean > largest.Bytes {
-			largest = retention.Holder{Topic: topic, Bytes: length * mean}
+			largest = topicapi.Holder{Topic: topic, Bytes: length * mean}
 		}
 	}
 	if largest.Bytes == 0 {

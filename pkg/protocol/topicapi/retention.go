@@ -1,8 +1,4 @@
-// Package retention has the rules that the local broker and the Redis driver share about a broker's space.
-//
-// Neither deletes an event that a subscriber has not acknowledged, or a dead letter that nobody has dealt with. When
-// such events fill the broker, publishing fails.
-package retention
+package topicapi
 
 import (
 	"fmt"
@@ -11,8 +7,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
-// OriginKey is the metadata that marks an event as a dead letter, and says where it has failed.
-const OriginKey = "deadLetterOrigin"
+// This file has the rules that the local broker and the Redis driver share about a broker's space.
+//
+// Neither deletes an event that a subscriber has not acknowledged, or a dead letter that nobody has dealt with. When
+// such events fill the broker, publishing fails.
+
+// DeadLetterOriginKey is the metadata that marks an event as a dead letter, and says where it has failed.
+const DeadLetterOriginKey = "deadLetterOrigin"
 
 const (
 	// AbandonedAfter is how long a broker keeps events for a silent reader that ends with its process, such as a
