@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/local"
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
+	"github.com/hyperdapr/dapr/pkg/controlplane/relay"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
@@ -36,7 +37,7 @@ var roles = []struct {
 	{"placement", placement.Main},
 	{"scheduler", schedulerservice.Main},
 	{"local", local.Main},
-	{"relay", service.Relay},
+	{"relay", relay.Main},
 }
 
 // run starts the service that the name of the program or the first argument

@@ -1,5 +1,5 @@
 // Package topicapi has the JSON of the sidecar's routes for "dapr topics". The names are a contract with the tools
-// that read them.
+// that read them. It also has the rules by which our brokers keep events.
 package topicapi
 
 import (

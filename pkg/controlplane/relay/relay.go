@@ -1,4 +1,5 @@
-package service
+// Package relay is the role that takes the sidecar's place in the pod in which "dapr deploy" checks new code.
+package relay
 
 import (
 	"context"
@@ -7,33 +8,33 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/network/relay"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 )
 
-// Relay is the role that takes the sidecar's place in the pod in which "dapr deploy" checks new code. Its arguments are
-// the ports that it relays to that command. It has already printed the error that it returns.
-func Relay(ctx context.Context, args []string, _ LookupEnv, stdout, stderr io.Writer) error {
+// Main relays the ports in args to "dapr deploy". It has already printed the error that it returns.
+func Main(ctx context.Context, args []string, _ service.LookupEnv, stdout, stderr io.Writer) error {
 	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
 		_, err := fmt.Fprintln(stdout, "Usage: controlplane relay PORT...\n\nRelays ports of a pod to \"dapr deploy\", which starts this role itself.")
 		return err
 	}
-	err := serveRelay(ctx, args)
+	err := serve(ctx, args)
 	if err != nil {
 		fmt.Fprintln(stderr, "relay:", err)
 	}
 	return err
 }
 
-func serveRelay(ctx context.Context, ports []string) error {
+func serve(ctx context.Context, ports []string) error {
 	if len(ports) == 0 {
-		return Usagef("give the ports to relay, such as 3500 50001")
+		return service.Usagef("give the ports to relay, such as 3500 50001")
 	}
 	listeners := make(map[uint16]net.Listener)
 	for _, text := range ports {
 		port, err := strconv.ParseUint(text, 10, 16)
 		if err != nil {
-			return Usagef("%q is not a port: use a number up to 65535", text)
+			return service.Usagef("%q is not a port: use a number up to 65535", text)
 		}
 		l, err := relay.Listen(uint16(port))
 		if err != nil {
