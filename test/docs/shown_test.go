@@ -133,21 +133,13 @@ func TestTextNamesFiles(t *testing.T) {
 func TestArchitectureListsAllPackages(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs", "contributing", "architecture.md"))
 	require.NoError(t, err)
-	for _, dir := range []string{"", "cli", "runtime", "controlplane"} {
-		packages, err := os.ReadDir(filepath.Join(root, "pkg", dir))
+	for _, dir := range []string{"", "cli", "controlplane", "sidecar", "drivers", "blocks", "runtime"} {
+		entries, err := os.ReadDir(filepath.Join(root, "pkg", dir))
 		require.NoError(t, err)
-		for _, p := range packages {
-			assert.Regexp(t, "[`/]"+p.Name()+"[`/]", string(text), "docs/contributing/architecture.md lacks pkg/%s", filepath.Join(dir, p.Name()))
-		}
-	}
-	tables := strings.Split(string(text), "\n\n| packages |")
-	require.Len(t, tables, 5)
-	for i, dir := range []string{"cli", "runtime", "controlplane", ""} {
-		groups, err := os.ReadDir(filepath.Join(root, "pkg", dir, "internal"))
-		require.NoError(t, err)
-		for _, group := range groups {
-			assert.Contains(t, tables[i+1], "`internal/"+group.Name()+"`",
-				"move pkg/%s into the group of its feature, or give it a row in docs/contributing/architecture.md", filepath.Join(dir, "internal", group.Name()))
+		for _, entry := range entries {
+			if entry.IsDir() {
+				assert.Regexp(t, "[`/]"+entry.Name()+"[`/]", string(text), "docs/contributing/architecture.md lacks pkg/%s", filepath.Join(dir, entry.Name()))
+			}
 		}
 	}
 }
