@@ -40,7 +40,7 @@ var experiences = map[string]experience{
 	"bindings.aws.s3":                 {"`moto`", "`metadata.key` is the object's name"},
 	"bindings.aws.ses":                {mock, "sends email. The data is a JSON string with HTML, also over gRPC"},
 	"bindings.aws.sns":                {"`moto`", "the data is `{\"subject\": …, \"message\": …}`. Without a subject, subscribers get the subject `<nil>`"},
-	"bindings.aws.sqs":                {"`moto`", "also an input binding, which delivers one event at a time. The queue must exist"},
+	"bindings.aws.sqs":                {"`moto`", "also an input binding, which delivers one event at a time. The queue must exist. The sidecar keeps the event of a slow handler hidden, with the permissions `sqs:GetQueueAttributes` and `sqs:ChangeMessageVisibility`"},
 	"bindings.azure.blobstorage":      {"`azurite`", "`metadata.blobName` is the blob's name. With Azurite, `delete` needs `metadata.deleteSnapshots`, such as `include`"},
 	"bindings.azure.cosmosdb":         {"`cosmosdb-server`", "the data is the document. Its partition key must be a string"},
 	"bindings.azure.eventgrid":        {mock + ", without events", "the data is a CloudEvent. Also an input binding"},

@@ -60,6 +60,8 @@ func TestAWS(t *testing.T) {
 	defer waiting.Wait()
 	waiting.Go(func() { t.Run("bindings.aws.kinesis", a.kinesis) })
 	waiting.Go(func() { t.Run("a slow handler", a.slowHandler) })
+	waiting.Go(func() { t.Run("a slow handler of a binding", a.slowBindingHandler) })
+	waiting.Go(func() { t.Run("a slow handler without permission", a.slowHandlerWithoutPermission) })
 	t.Run("pubsub.aws.snssqs", func(t *testing.T) {
 		b := emulated("pubsub.aws.snssqs", a.settings(settings{"messageVisibilityTimeout": "8", "messageWaitTimeSeconds": "1"}))
 		b.Slow = true

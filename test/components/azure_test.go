@@ -49,6 +49,18 @@ func TestAzureStorage(t *testing.T) {
 		next(t, deleted)
 	})
 
+	for queue, base64 := range map[string]bool{"plain": false, "base64": true} {
+		t.Run("a slow handler of the queue "+queue, func(t *testing.T) {
+			t.Parallel()
+			testSlowStorageQueueHandler(t, storage, queue, base64)
+		})
+	}
+
+	t.Run("a slow handler with a chosen timeout", func(t *testing.T) {
+		t.Parallel()
+		testChosenVisibilityTimeout(t, storage)
+	})
+
 	t.Run("bindings.azure.eventhubs", func(t *testing.T) {
 		t.Parallel()
 		testEventHubsBinding(t, storage)

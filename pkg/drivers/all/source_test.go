@@ -46,7 +46,7 @@ var helpers = map[string][]string{
 
 // selfDescribing are the files of drivers that name all their settings themselves. The other drivers in their packages do
 // not read these.
-var selfDescribing = []string{"library/amqp.go", "library/vaultlogin.go"}
+var selfDescribing = []string{"library/amqp.go", "library/storagequeues.go", "library/vaultlogin.go"}
 
 // sources finds the names of settings in Go code. In doubt it takes a name for a setting: one name
 // too many costs a warning, but one too few refuses a component that works.

@@ -10,7 +10,6 @@ import (
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/bindings/aws/s3"
 	"github.com/dapr/components-contrib/bindings/aws/sns"
-	"github.com/dapr/components-contrib/bindings/aws/sqs"
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/drivers/client/s3upload"
@@ -65,9 +64,6 @@ func quote(text []byte) json.RawMessage {
 	quoted, _ := json.Marshal(string(text)) // every string has a JSON form
 	return quoted
 }
-
-// NewSQS returns the driver of bindings.aws.sqs. It pauses after an error of the server.
-func NewSQS(l logger.Logger) bindings.InputOutputBinding { return watch(pausing{l}, sqs.NewAWSSQS) }
 
 // NewSNS returns the driver of bindings.aws.sns. It publishes a message that is no string as JSON.
 // The library's driver publishes Go's notation of it, such as map[id:1], and <nil> without a message.

@@ -3,9 +3,6 @@ package library
 import (
 	"context"
 	"fmt"
-	"maps"
-	"math"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +10,6 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/bindings/azure/servicebusqueues"
-	"github.com/dapr/components-contrib/bindings/azure/storagequeues"
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/kit/logger"
 
@@ -25,26 +21,6 @@ import (
 
 var serviceBusCredentialField = unexported.Declare[azcore.TokenCredential](azureclient.ServiceBusPath,
 	unexported.MadeBy(servicebusqueues.NewAzureServiceBusQueues))
-
-// NewStorageQueues returns the driver of bindings.azure.storagequeues. It also acknowledges the
-// events that the app finishes while the sidecar stops, and pauses after an error of the server.
-func NewStorageQueues(l logger.Logger) bindings.InputOutputBinding {
-	return &storageQueue{queue{InputOutputBinding: watch(pausing{l}, storagequeues.NewAzureStorageQueues)}}
-}
-
-type storageQueue struct{ queue }
-
-// Init gives messages the longest time to live that the driver can send, 68 years, unless the user has set one. The
-// library's default deletes a message that waits for 10 minutes.
-func (q *storageQueue) Init(ctx context.Context, m bindings.Metadata) error {
-	if ttl, _ := m.GetProperty(metadata.TTLMetadataKey, metadata.TTLInSecondsMetadataKey); ttl == "" {
-		properties := make(map[string]string)
-		maps.Copy(properties, m.Properties)
-		properties[metadata.TTLInSecondsMetadataKey] = strconv.Itoa(math.MaxInt32)
-		m.Properties = properties
-	}
-	return q.queue.Init(ctx, m)
-}
 
 // NewServiceBusQueues returns the driver of bindings.azure.servicebusqueues. It also acknowledges
 // the events that the app finishes while the sidecar stops.
