@@ -2,9 +2,10 @@ package resource
 
 import (
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // This file inserts environment variables into a Configuration, for the sidecar and for the commands that must
@@ -27,12 +28,5 @@ func InsertEnv(data []byte, lookupEnv func(string) (string, bool)) []byte {
 // EnvIn returns the os.LookupEnv of a process that is started with these lists of NAME=VALUE. The last entry counts.
 func EnvIn(lists ...[]string) func(name string) (string, bool) {
 	env := slices.Concat(lists...)
-	return func(name string) (string, bool) {
-		for _, entry := range slices.Backward(env) {
-			if key, value, _ := strings.Cut(entry, "="); key == name || runtime.GOOS == "windows" && strings.EqualFold(key, name) {
-				return value, true
-			}
-		}
-		return "", false
-	}
+	return func(name string) (string, bool) { return environ.Lookup(env, name) }
 }

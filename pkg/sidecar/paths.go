@@ -5,12 +5,12 @@ import (
 	"runtime"
 
 	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
-	"github.com/hyperdapr/dapr/pkg/system/home"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // resolvePaths replaces the paths in the settings of a type by those that its driver opens. owner starts the warnings.
 func (s *Sidecar) resolvePaths(owner, typ string, settings map[string]string) error {
-	base := pathsetting.Base{Home: s.lookupEnv.get(home.Variable(runtime.GOOS))}
+	base := pathsetting.Base{Home: s.lookupEnv.get(environ.HomeVariable(runtime.GOOS))}
 	warnings, err := base.ResolveAll(typ, settings)
 	for _, warning := range warnings {
 		s.log.Warn(owner + ": " + warning)

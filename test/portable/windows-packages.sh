@@ -13,5 +13,5 @@ printf '{"Replace": {"%s": "%s"}}' "$removing" "$folder/at_windows.go" >"$folder
 # The packages with most code for Windows. Tests of sockets are missing, because wine 8 has
 # no unix domain sockets and does not report which process listens on a port.
 GOOS=windows CGO_ENABLED=0 go test -count=1 -overlay "$folder/overlay.json" -exec wine \
-	./pkg/system/atomicfile ./pkg/system/filelock ./pkg/system/home ./pkg/protocol/instances ./pkg/cli/iostreams \
+	./pkg/system/atomicfile ./pkg/system/filelock ./pkg/system/environ ./pkg/protocol/instances ./pkg/cli/iostreams \
 	./pkg/cli/{layout,sidecarapi} ./pkg/cli/machine/{apps,install,local,logs,process,runner}

@@ -16,8 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
-	"github.com/hyperdapr/dapr/pkg/system/home"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
@@ -37,10 +36,10 @@ func (c Client) Login(ctx context.Context, repository name.Repository) *authn.Au
 // logins has those of both engines. The library's own keychain reads Podman's only if Docker has no configuration.
 func (c Client) logins() authn.Keychain {
 	runtimeDir := filepath.Join("/run/containers", strconv.Itoa(os.Getuid()))
-	if dir := process.Lookup(c.Env, "XDG_RUNTIME_DIR"); dir != "" {
+	if dir := environ.Get(c.Env, "XDG_RUNTIME_DIR"); dir != "" {
 		runtimeDir = filepath.Join(dir, "containers")
 	}
-	podman := podmanLogins{cmp.Or(process.Lookup(c.Env, "REGISTRY_AUTH_FILE"), filepath.Join(runtimeDir, "auth.json"))}
+	podman := podmanLogins{cmp.Or(environ.Get(c.Env, "REGISTRY_AUTH_FILE"), filepath.Join(runtimeDir, "auth.json"))}
 	if dir := c.configDir(); dir != "" {
 		podman = append(podman, filepath.Join(dir, "containers/auth.json"))
 	}
@@ -50,11 +49,11 @@ func (c Client) logins() authn.Keychain {
 	return authn.NewMultiKeychain(authn.DefaultKeychain, podman)
 }
 
-func (c Client) home() string { return process.Lookup(c.Env, home.Variable(runtime.GOOS)) }
+func (c Client) home() string { return environ.Get(c.Env, environ.HomeVariable(runtime.GOOS)) }
 
 // configDir returns the user's ~/.config, or "".
 func (c Client) configDir() string {
-	if dir := process.Lookup(c.Env, "XDG_CONFIG_HOME"); dir != "" || c.home() == "" {
+	if dir := environ.Get(c.Env, "XDG_CONFIG_HOME"); dir != "" || c.home() == "" {
 		return dir
 	}
 	return filepath.Join(c.home(), ".config")

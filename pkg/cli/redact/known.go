@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource/secretsfile"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
-	"github.com/hyperdapr/dapr/pkg/system/home"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/envfile"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
@@ -201,7 +201,7 @@ func (k *known) readStores(dirs []string) {
 			continue
 		}
 		for _, dir := range dirs {
-			paths = append(paths, pathsetting.Base{Home: k.env[home.Variable(runtime.GOOS)], Dir: dir}.SecretsFile(store))
+			paths = append(paths, pathsetting.Base{Home: k.env[environ.HomeVariable(runtime.GOOS)], Dir: dir}.SecretsFile(store))
 		}
 	}
 	slices.Sort(paths)

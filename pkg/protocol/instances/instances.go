@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
-	"github.com/hyperdapr/dapr/pkg/system/home"
 )
 
 // Instance describes a running sidecar.
@@ -94,7 +94,7 @@ func RuntimeDir(lookupEnv func(string) (string, bool)) string {
 }
 
 func runtimeDir(goos string, lookupEnv func(string) (string, bool)) string {
-	for _, name := range []string{"DAPR_RUNTIME_PATH", home.Variable(goos)} {
+	for _, name := range []string{"DAPR_RUNTIME_PATH", environ.HomeVariable(goos)} {
 		if dir, _ := lookupEnv(name); dir != "" {
 			return filepath.Join(dir, ".dapr")
 		}

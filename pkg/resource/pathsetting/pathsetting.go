@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
-	"github.com/hyperdapr/dapr/pkg/system/home"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // Path is a path in a setting.
@@ -68,7 +68,7 @@ func (b Base) Resolve(typ, name, value string) (resolved, warning string, err er
 			warning = fmt.Sprintf("%s uses %s instead of the home directory, because that path exists; "+
 				"stop the app and move its content to the home directory, or begin the path with ./~ to keep it", name, b.abs("~"))
 		case b.Home == "":
-			err = fmt.Errorf("%s begins with ~, but %w: set %s, or write the whole path", name, ErrNoHome, home.Variable(runtime.GOOS))
+			err = fmt.Errorf("%s begins with ~, but %w: set %s, or write the whole path", name, ErrNoHome, environ.HomeVariable(runtime.GOOS))
 		default:
 			return filepath.Join(b.Home, path[len("~"):])
 		}

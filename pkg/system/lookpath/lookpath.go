@@ -6,9 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"slices"
-	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // Command is like exec.Command, for a program that runs in dir with the environment env. It runs the file that Find
@@ -33,7 +32,7 @@ func Find(dir string, env []string, name string) (path string, fallback bool, er
 		path, err = executable(dir, name)
 		return path, false, err
 	}
-	list, isSet := pathOf(runtime.GOOS, env)
+	list, isSet := environ.Lookup(env, "PATH")
 	hasOwnPath := isSet && list != os.Getenv("PATH") //nolint:forbidigo // it is what exec.LookPath reads
 	if hasOwnPath {
 		for _, entry := range filepath.SplitList(list) {
@@ -61,18 +60,4 @@ func executable(dir, path string) (string, error) {
 		path = absolute
 	}
 	return exec.LookPath(path)
-}
-
-// pathOf returns the PATH of an environment. The last entry wins, and Windows ignores the case of its name.
-func pathOf(goos string, env []string) (list string, isSet bool) {
-	for _, variable := range slices.Backward(env) {
-		name, value, _ := strings.Cut(variable, "=")
-		if goos == "windows" {
-			name = strings.ToUpper(name)
-		}
-		if name == "PATH" {
-			return value, true
-		}
-	}
-	return "", false
 }

@@ -64,10 +64,3 @@ func TestAnInheritedPathDoesNotRunTheCurrentDirectory(t *testing.T) {
 	t.Setenv("PATH", ".")
 	require.ErrorIs(t, Command("", os.Environ(), "serve").Start(), exec.ErrDot)
 }
-
-func TestOnlyWindowsIgnoresTheCaseOfPath(t *testing.T) {
-	for goos, want := range map[string]string{"linux": "a", "windows": "b"} {
-		list, _ := pathOf(goos, []string{"PATH=a", "Path=b"})
-		require.Equal(t, want, list)
-	}
-}

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // Machine is the Site of a self-hosted app.
@@ -32,7 +32,7 @@ func NewMachine(ctx context.Context, run runner.RunOptions, warn func(format str
 	if err := run.Complete(); err != nil {
 		return nil, err
 	}
-	m := &Machine{run: run, namespace: process.Lookup(run.Env, "NAMESPACE"), warn: warn}
+	m := &Machine{run: run, namespace: environ.Get(run.Env, "NAMESPACE"), warn: warn}
 	loaded := load(ctx, run.ResourcesPaths, run.AppID, m.namespace)
 	for _, c := range loaded.Ignored {
 		// A sidecar starts without such a component, so a backup would lack a whole store.

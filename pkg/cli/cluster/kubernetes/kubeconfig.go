@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/hyperdapr/dapr/pkg/system/home"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -43,7 +43,7 @@ func (o Options) files() []string {
 	if list := o.getenv(clientcmd.RecommendedConfigPathEnvVar); list != "" {
 		return slices.DeleteFunc(filepath.SplitList(list), func(s string) bool { return s == "" })
 	}
-	dir := o.getenv(home.Variable(runtime.GOOS))
+	dir := o.getenv(environ.HomeVariable(runtime.GOOS))
 	if dir == "" {
 		return nil
 	}

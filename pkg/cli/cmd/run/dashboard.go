@@ -7,9 +7,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 const dashboardFlag = "dashboard"
@@ -40,12 +40,12 @@ func (opts *runOptions) serveDashboard(ctx context.Context, s *runner.Streams, e
 }
 
 func (opts *runOptions) openDashboard(ctx context.Context, env []string) (url string, serve func() error, err error) {
-	flags := sourceflags.Options{Factory: opts.Factory, Namespace: cmp.Or(process.Lookup(env, "NAMESPACE"), "default")}
+	flags := sourceflags.Options{Factory: opts.Factory, Namespace: cmp.Or(environ.Get(env, "NAMESPACE"), "default")}
 	src, err := flags.Open(ctx)
 	if err != nil {
 		return "", nil, err
 	}
-	src.Token = process.Lookup(env, "DAPR_API_TOKEN")
+	src.Token = environ.Get(env, "DAPR_API_TOKEN")
 	// The default of "dapr dashboard", 8080, is also that of many apps, which have yet to open their ports.
 	listener, err := freeport.Listen("127.0.0.1", 0, "--"+dashboardFlag)
 	if err != nil {

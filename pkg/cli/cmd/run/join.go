@@ -14,9 +14,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // joinOptions are the flags of "dapr run --join".
@@ -138,7 +138,7 @@ func joinRun(ctx context.Context, opts *runOptions) error {
 	}
 	target := joinpods.New(client, joinpods.Options{
 		Namespace: opts.join.namespace, AppID: o.AppID, AppProtocol: protocol, Config: opts.join.config, NewApp: opts.join.newApp,
-		ServiceAccount: opts.join.serviceAccount, APIToken: process.Lookup(o.Env, "DAPR_API_TOKEN"), Notify: func(text string) { opts.Status.Info("%s", text) },
+		ServiceAccount: opts.join.serviceAccount, APIToken: environ.Get(o.Env, "DAPR_API_TOKEN"), Notify: func(text string) { opts.Status.Info("%s", text) },
 	})
 	return exit(runner.RunJoined(context.WithoutCancel(ctx), o, opts.singleStreams(), join.Options{Target: target, Hello: hello}))
 }

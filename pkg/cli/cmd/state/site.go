@@ -12,10 +12,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -91,7 +91,7 @@ func (opts *transferOptions) site(cmd *cobra.Command) (site appstate.Site, o app
 // withNamespace sets NAMESPACE only if the namespace differs. With "keyPrefix: namespace", a sidecar without the
 // variable has other keys than one with NAMESPACE=default.
 func withNamespace(env []string, namespace string) []string {
-	if namespace == cmp.Or(process.Lookup(env, "NAMESPACE"), "default") {
+	if namespace == cmp.Or(environ.Get(env, "NAMESPACE"), "default") {
 		return env
 	}
 	return append(env, "NAMESPACE="+namespace)

@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -279,7 +279,7 @@ func (e *environment) addBrokerVariables(app *runner.RunOptions) {
 
 // sidecarVariable returns the value that a variable has for the sidecar of an app, or "".
 func sidecarVariable(app *runner.RunOptions, name string) string {
-	return process.Lookup(slices.Concat(app.Env, app.Isolation.Env), name)
+	return environ.Get(slices.Concat(app.Env, app.Isolation.Env), name)
 }
 
 // namespaceOf returns the namespace of an app's sidecar, or "".
@@ -287,5 +287,5 @@ func namespaceOf(app *runner.RunOptions) string { return sidecarVariable(app, "N
 
 // scopeOf returns what finds and calls the sidecars in the namespace of an app.
 func scopeOf(app *runner.RunOptions) actors.Scope {
-	return actors.Scope{Namespace: cmp.Or(namespaceOf(app), "default"), Token: process.Lookup(app.Env, "DAPR_API_TOKEN")}
+	return actors.Scope{Namespace: cmp.Or(namespaceOf(app), "default"), Token: environ.Get(app.Env, "DAPR_API_TOKEN")}
 }

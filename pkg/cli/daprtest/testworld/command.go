@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 )
 
@@ -84,7 +85,7 @@ func (e *environment) driveCommand(ctx context.Context) error {
 	}
 	if e.opts.BeforeDrive != nil {
 		api := sidecarapi.At(loopback(app.HTTPPort))
-		api.Token = process.Lookup(app.Env, "DAPR_API_TOKEN")
+		api.Token = environ.Get(app.Env, "DAPR_API_TOKEN")
 		e.opts.BeforeDrive(api)
 	}
 	return e.opts.Drive(ctx, loopback(app.GRPCPort), launch)

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // An environment cannot close every way out. This file finds those that stay open, so that the run can name them.
@@ -50,7 +50,7 @@ func (r *resources) realParts(app *runner.RunOptions, o *Options) []string {
 		parts = append(parts, fmt.Sprintf("%s (app on port %d)", app.AppID, app.AppPort))
 	}
 	for _, name := range exporterVariables {
-		if process.Lookup(app.Env, name) != "" {
+		if environ.Get(app.Env, name) != "" {
 			parts = append(parts, name+" (telemetry of the apps themselves)")
 		}
 	}
@@ -120,7 +120,7 @@ func variableWarnings(env []string, ports map[int]outerPort) []string {
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		// The runner sets the sidecar's ports, and a later entry replaces an earlier one.
-		overwritten := name == "DAPR_HTTP_PORT" || name == "DAPR_GRPC_PORT" || value != process.Lookup(env, name)
+		overwritten := name == "DAPR_HTTP_PORT" || name == "DAPR_GRPC_PORT" || value != environ.Get(env, name)
 		if overwritten {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource/secretsfile"
-	"github.com/hyperdapr/dapr/pkg/system/home"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // minStoredSecret is the length from which a value of a secret store is a credential whatever its name is. Stores also
@@ -121,7 +121,7 @@ func secretsPath(app *runner.RunOptions, p resource.NameValuePair) string {
 	if p.Value != nil {
 		path = string(*p.Value)
 	}
-	return pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.ComponentDir()}.SecretsFile(path)
+	return pathsetting.Base{Home: sidecarVariable(app, environ.HomeVariable(runtime.GOOS)), Dir: app.ComponentDir()}.SecretsFile(path)
 }
 
 // finishRecording adds what the environment could not record or replay to the response for its owner, and fails a replay

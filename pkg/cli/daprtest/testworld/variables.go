@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // The variables of the command and of the apps.
@@ -116,9 +117,9 @@ func changedVariables(before, after []string) map[string]string {
 		if name == "PYTHONUNBUFFERED" { // The runner sets it for the apps whose output it reads.
 			continue
 		}
-		value := process.Lookup(after, name)
+		value := environ.Get(after, name)
 		describesEnvironment := slices.Contains(sidecarVariables, name) || isOuter(name)
-		if describesEnvironment || value != process.Lookup(before, name) {
+		if describesEnvironment || value != environ.Get(before, name) {
 			changed[name] = value
 		}
 	}
@@ -127,10 +128,10 @@ func changedVariables(before, after []string) map[string]string {
 
 // OuterPath returns the user's runtime path if env has the variables of an environment, which may have ended, or else "".
 func OuterPath(env []string) string {
-	if !strings.HasPrefix(filepath.Base(process.Lookup(env, "DAPR_RUNTIME_PATH")), testclock.RunPrefix) {
+	if !strings.HasPrefix(filepath.Base(environ.Get(env, "DAPR_RUNTIME_PATH")), testclock.RunPrefix) {
 		return ""
 	}
-	return process.Lookup(env, OuterPathEnv)
+	return environ.Get(env, OuterPathEnv)
 }
 
 // Leave returns what a process must change in env to leave an environment. An empty value removes a variable.

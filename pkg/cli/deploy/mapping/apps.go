@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // addApp adds an entry of the run file. A repeated app ID adds a replica.
@@ -122,7 +122,7 @@ func isDotnet(app runfile.App) bool {
 // choosesURLs reports whether the user's variables tell ASP.NET Core where to listen.
 func (p *Project) choosesURLs(app runfile.App) bool {
 	names := []string{"ASPNETCORE_URLS", "DOTNET_URLS", "URLS", "ASPNETCORE_HTTP_PORTS", "ASPNETCORE_HTTPS_PORTS", "HTTP_PORTS", "HTTPS_PORTS"}
-	return slices.ContainsFunc(names, func(name string) bool { return process.Lookup(app.Env, name) != "" || p.givenTo(app).Env[name] != "" })
+	return slices.ContainsFunc(names, func(name string) bool { return environ.Get(app.Env, name) != "" || p.givenTo(app).Env[name] != "" })
 }
 
 // checkLifetime names an app that would repeat its work, because the target restarts it whenever it exits.

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // addConfigurations returns the Configuration of each of the apps. Those with equal settings get the same name.
@@ -80,7 +80,7 @@ func (r *resources) loadConfiguration(app runfile.App) *resource.Configuration {
 		if value, isGiven := r.givenTo(app).Env[name]; isGiven {
 			return value, true
 		}
-		value := process.Lookup(app.Env, name)
+		value := environ.Get(app.Env, name)
 		if value == "" || slices.Contains(app.FileVariables, name) {
 			r.warn("%s refers to the variable %s, which is unset when it is deployed: set it under env in the run file or in the values", app.Config, name)
 			return "", false

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // resources collects those of all apps.
@@ -80,7 +80,7 @@ func (p *Project) loadResources(file *runfile.File) *resources {
 
 // namespaceOf returns the namespace that the files of an app use for it on this machine.
 func namespaceOf(app runfile.App) string {
-	return cmp.Or(process.Lookup(app.Env, "NAMESPACE"), runfile.Namespace)
+	return cmp.Or(environ.Get(app.Env, "NAMESPACE"), runfile.Namespace)
 }
 
 func (r *resources) directoriesOf(app runfile.App) []string {
@@ -93,7 +93,7 @@ func (r *resources) directoriesOf(app runfile.App) []string {
 // load returns what an app's sidecar loads on this machine, except its Configuration.
 func (r *resources) load(app runfile.App) (all []resource.Resource) {
 	// Without a namespace, a sidecar has the resources of every namespace.
-	filter := resource.Filter{AppID: app.AppID, Namespace: process.Lookup(app.Env, "NAMESPACE")}
+	filter := resource.Filter{AppID: app.AppID, Namespace: environ.Get(app.Env, "NAMESPACE")}
 	if r.file.ProjectDir != "" {
 		filter.Namespace = runfile.Namespace
 		filter.PoliciesOfAllNamespaces = true

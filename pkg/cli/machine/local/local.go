@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // Components read the address of the local service's broker, and the key for it, from
@@ -191,7 +191,7 @@ func (u *Use) mayEmbedRedis(n need) bool {
 func (u *Use) Start(running context.Context) error {
 	config := u.configuration()
 	mtls := wantsMTLS(config)
-	if mtls && process.Lookup(u.Env, trustAnchors) != "" {
+	if mtls && environ.Get(u.Env, trustAnchors) != "" {
 		u.useOwnAuthority(config.Spec.MTLS.SentryAddress)
 		mtls = false
 	}
@@ -210,7 +210,7 @@ func (u *Use) configuration() *resource.Configuration {
 
 // provide is Start for the needs that the app did not have before.
 func (u *Use) provide(running context.Context, components []*resource.Component, config *resource.Configuration, mtls bool) error {
-	broker := !u.hasBroker && usesBroker(components) && process.Lookup(u.Env, BrokerURLEnv) == ""
+	broker := !u.hasBroker && usesBroker(components) && environ.Get(u.Env, BrokerURLEnv) == ""
 	u.hasBroker = u.hasBroker || broker
 	needs := u.needs(components, config)
 	if !broker && len(needs) == 0 && !mtls {

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 func TestEachReloadRetriesAServiceThatDidNotStart(t *testing.T) {
@@ -26,7 +26,7 @@ func TestEachReloadRetriesAServiceThatDidNotStart(t *testing.T) {
 	defer u.Close()
 	require.NoError(t, u.FollowReloads(t.Context(), func() []*resource.Component { return resource.Select[*resource.Component](all) }))
 	for range 2 {
-		err := localservice.AskToStart(t.Context(), process.Lookup(u.SidecarEnv, localservice.ProviderEnv))
+		err := localservice.AskToStart(t.Context(), environ.Get(u.SidecarEnv, localservice.ProviderEnv))
 		require.ErrorContains(t, err, "no-such-program", "the sidecar gets the cause")
 	}
 }

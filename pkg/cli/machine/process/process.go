@@ -8,8 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -113,14 +111,4 @@ func (p *Process) Drain() {
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-}
-
-// Lookup returns the value of a variable in an environment. The last entry wins.
-func Lookup(env []string, name string) string {
-	for _, kv := range slices.Backward(env) {
-		if v, ok := strings.CutPrefix(kv, name+"="); ok {
-			return v
-		}
-	}
-	return ""
 }

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -116,11 +116,11 @@ func (o *RunOptions) sidecarEnv() []string {
 // Otherwise it returns "".
 func (o *RunOptions) networkHint() string {
 	listens := !freeport.IsLoopback(o.peerHost())
-	if !listens && freeport.IsLoopback(cmp.Or(process.Lookup(o.Env, "DAPR_HOST_IP"), "localhost")) {
+	if !listens && freeport.IsLoopback(cmp.Or(environ.Get(o.Env, "DAPR_HOST_IP"), "localhost")) {
 		return ""
 	}
 	var missing []string
-	if process.Lookup(o.Env, "DAPR_SAME_USER_ONLY") == "" {
+	if environ.Get(o.Env, "DAPR_SAME_USER_ONLY") == "" {
 		missing = append(missing, "DAPR_SAME_USER_ONLY=false")
 	}
 	if !listens {
@@ -157,7 +157,7 @@ func (o *RunOptions) appEnv(p ports) []string {
 	}
 	// Python buffers output that does not go to a terminal. Logs would appear late, and
 	// be lost if the app is killed.
-	if process.Lookup(o.Env, "PYTHONUNBUFFERED") == "" {
+	if environ.Get(o.Env, "PYTHONUNBUFFERED") == "" {
 		env = append(env, "PYTHONUNBUFFERED=1")
 	}
 	return env

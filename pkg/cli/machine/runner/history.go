@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // saveRecord writes the run's record, with its history, to the registry.
@@ -65,7 +66,7 @@ func loopNote(h apps.History) string {
 }
 
 func (o *RunOptions) namespace() string {
-	return cmp.Or(process.Lookup(o.Env, "NAMESPACE"), "default")
+	return cmp.Or(environ.Get(o.Env, "NAMESPACE"), "default")
 }
 
 // forgetCrashes drops what earlier runs have recorded of the apps.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -224,7 +224,7 @@ const longestGrace = time.Hour
 
 func (o *RunOptions) completeGrace() error {
 	const variable = "DAPR_GRACE_PERIOD"
-	text := process.Lookup(o.Env, variable)
+	text := environ.Get(o.Env, variable)
 	if o.Grace > 0 || text == "" {
 		return nil
 	}

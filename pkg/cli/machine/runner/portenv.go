@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // ASP.NET Core ignores APP_PORT, and reads these variables instead. "dotnet run" overwrites the second with the address of
@@ -40,15 +40,15 @@ func (o *RunOptions) getsSpringPort() bool {
 	if strings.HasPrefix(o.AppProtocol, "grpc") {
 		return false
 	}
-	own := process.Lookup(WithoutPortURLs(o.Env), springPort)
+	own := environ.Get(WithoutPortURLs(o.Env), springPort)
 	return own == "" || own == strconv.Itoa(o.Isolation.FormerPort)
 }
 
 // WithoutPortURLs returns a copy of env without the variables for frameworks that PortEnv has added for an outer run. It
 // keeps those that the user has set.
 func WithoutPortURLs(env []string) []string {
-	port := process.Lookup(env, "APP_PORT")
-	url := process.Lookup(env, dotnetURLs)
+	port := environ.Get(env, "APP_PORT")
+	url := environ.Get(env, dotnetURLs)
 	inherited := strings.HasSuffix(url, ":"+port) && slices.Contains(env, aspnetURLs+"="+url)
 	added := []string{dotnetURLs + "=" + url, aspnetURLs + "=" + url, springPort + "=" + port}
 	return slices.DeleteFunc(slices.Clone(env), func(entry string) bool { return inherited && slices.Contains(added, entry) })

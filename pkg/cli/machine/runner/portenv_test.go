@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 func TestASPNETCoreGetsOnlyAPortThatWeChoose(t *testing.T) {
@@ -23,9 +23,9 @@ func TestASPNETCoreGetsOnlyAPortThatWeChoose(t *testing.T) {
 	} {
 		c.o.AppPort = 7
 		env := c.o.appEnv(ports{})
-		assert.Equal(t, "7", process.Lookup(env, "APP_PORT"), name)
-		assert.Equal(t, c.want, process.Lookup(env, "DOTNET_URLS"), name)
-		assert.Equal(t, c.want, process.Lookup(env, "ASPNETCORE_URLS"), name)
+		assert.Equal(t, "7", environ.Get(env, "APP_PORT"), name)
+		assert.Equal(t, c.want, environ.Get(env, "DOTNET_URLS"), name)
+		assert.Equal(t, c.want, environ.Get(env, "ASPNETCORE_URLS"), name)
 	}
 }
 
@@ -46,6 +46,6 @@ func TestSpringBootGetsOnlyAPortThatWeChoose(t *testing.T) {
 		"a nested run, a free port": {RunOptions{FreeAppPort: true, Env: outer}, "7"},
 	} {
 		c.o.AppPort = 7
-		assert.Equal(t, c.want, process.Lookup(c.o.appEnv(ports{}), "SERVER_PORT"), name)
+		assert.Equal(t, c.want, environ.Get(c.o.appEnv(ports{}), "SERVER_PORT"), name)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 const (
@@ -49,7 +49,7 @@ type portResponse struct {
 }
 
 func (o *RunOptions) guardsPort() bool {
-	check, err := strconv.ParseBool(process.Lookup(o.Env, portCheckVariable))
+	check, err := strconv.ParseBool(environ.Get(o.Env, portCheckVariable))
 	turnedOff := err == nil && !check
 	return !turnedOff && o.AppPort != 0 && len(o.Command) > 0
 }

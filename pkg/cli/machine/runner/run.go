@@ -27,6 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -178,7 +179,7 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 		return nil, errors.Join(err, p.close())
 	}
 	network, address := o.apiAddress(r.ports)
-	r.api = sidecarapi.Client{Network: network, Address: address, Token: process.Lookup(o.Env, "DAPR_API_TOKEN")}
+	r.api = sidecarapi.Client{Network: network, Address: address, Token: environ.Get(o.Env, "DAPR_API_TOKEN")}
 	if r.supervisor, err = process.NewSupervisor(process.NewFootprint(o.Layout.Instances(), o.Grace, sidecarapi.Sockets(o.UnixDomainSocket, o.AppID)), session); err != nil {
 		return nil, errors.Join(err, r.logs.Close(), p.close())
 	}

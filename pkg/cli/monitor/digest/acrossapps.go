@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -162,7 +162,7 @@ func (d *Digest) subscribers(ctx context.Context, publisher *runner.RunOptions) 
 	byTopic = make(map[string]string)
 	for _, i := range running(publisher) {
 		api := sidecarapi.Of(i)
-		api.Token = process.Lookup(publisher.Env, "DAPR_API_TOKEN")
+		api.Token = environ.Get(publisher.Env, "DAPR_API_TOKEN")
 		if ready, _, _ := api.Health(ctx); !ready {
 			return nil, false
 		}

@@ -1,4 +1,4 @@
-package cmdutil
+package environ
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 )
 
 func TestNamesOfVariablesIgnoreCaseOnWindows(t *testing.T) {
-	env := Env{"=C:=C:\\", "Path=p", "EMPTY="}
+	env := []string{"=C:=C:\\", "Path=p", "EMPTY="}
 	for _, tt := range []struct {
 		goos, name, want string
 		ok               bool
@@ -18,8 +18,16 @@ func TestNamesOfVariablesIgnoreCaseOnWindows(t *testing.T) {
 		{"windows", "empty", "", true},
 		{"windows", "PATHEXT", "", false},
 	} {
-		got, ok := env.lookup(tt.goos, tt.name)
+		got, ok := lookup(tt.goos, env, tt.name)
 		require.Equal(t, tt.ok, ok, tt)
 		require.Equal(t, tt.want, got, tt)
+	}
+}
+
+func TestTheLastEntryWins(t *testing.T) {
+	require.Equal(t, "c=d", Get([]string{"A=a", "A=c=d", "AB=b"}, "A"))
+	for goos, want := range map[string]string{"linux": "a", "windows": "b"} {
+		got, _ := lookup(goos, []string{"PATH=a", "Path=b"}, "PATH")
+		require.Equal(t, want, got)
 	}
 }
