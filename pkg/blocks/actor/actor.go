@@ -32,6 +32,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workload"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -205,7 +206,7 @@ func (b *Block) Describe(res *runtimev1.GetMetadataResponse) {
 	if b.placement == nil {
 		return
 	}
-	if !closed(b.configTried) && !b.delayed.Load() {
+	if !goroutine.IsClosed(b.configTried) && !b.delayed.Load() {
 		about.RuntimeStatus, about.Placement = runtimev1.ActorRuntime_INITIALIZING, ""
 		return
 	}

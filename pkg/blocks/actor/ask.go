@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -76,7 +77,7 @@ func (b *Block) discoverTypes(ctx context.Context) {
 // awaitReason waits, if Options.AskOnlyWithStore is set, until there is an actor store or the actor API is used. It
 // returns false if the context has ended.
 func (b *Block) awaitReason(ctx context.Context) bool {
-	for b.o.AskOnlyWithStore && !closed(b.used) && b.lacksStore() {
+	for b.o.AskOnlyWithStore && !goroutine.IsClosed(b.used) && b.lacksStore() {
 		if !b.delayed.Swap(true) {
 			b.started()
 		}
@@ -98,15 +99,6 @@ func (b *Block) lacksStore() bool {
 // preventsHosting reports whether an error of the store keeps the app's types from being hosted. An outage does not.
 func preventsHosting(err error) bool {
 	return errors.Is(err, state.ErrNoActorStore) || errors.Is(err, state.ErrImporting)
-}
-
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // getConfig returns nothing if the app has no actors, and an error if its response does not show that.
@@ -161,7 +153,7 @@ func (b *Block) applyConfig(ctx context.Context, body []byte, failure error) {
 		b.placement.Connect()
 	}
 	b.mu.Lock()
-	if !closed(b.configTried) {
+	if !goroutine.IsClosed(b.configTried) {
 		close(b.configTried)
 	}
 	b.mu.Unlock()
@@ -204,7 +196,7 @@ func (b *Block) declares(actorType string) bool { return (*b.declared.Load())[ac
 // awaitDeclares is like declares, but for an app that may have begun to listen just now. It waits until the app's first
 // response has taken effect, because a type is declared a moment before it is hosted.
 func (b *Block) awaitDeclares(ctx context.Context, actorType string) bool {
-	if !closed(b.configTried) && !b.hostsType(actorType) {
+	if !goroutine.IsClosed(b.configTried) && !b.hostsType(actorType) {
 		select {
 		case <-b.configTried:
 		case <-time.After(configWait):
@@ -219,7 +211,7 @@ func (b *Block) advice(actorType string) string {
 	if hint := nearest.Hint(actorType, slices.Sorted(maps.Keys(*b.declared.Load()))); hint != "" {
 		return hint
 	}
-	if !closed(b.configTried) {
+	if !goroutine.IsClosed(b.configTried) {
 		return "; this sidecar's app has not responded to GET " + configPath + " yet"
 	}
 	b.mu.Lock()

@@ -96,17 +96,8 @@ func newEngine(store Store, o Options, m *metrics) *engine {
 	return e
 }
 
-func (e *engine) isLoaded() bool  { return isClosed(e.loaded) }
-func (e *engine) isStopped() bool { return isClosed(e.stopped) }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
+func (e *engine) isLoaded() bool  { return goroutine.IsClosed(e.loaded) }
+func (e *engine) isStopped() bool { return goroutine.IsClosed(e.stopped) }
 
 func (e *engine) run(ctx context.Context) error {
 	var wg sync.WaitGroup

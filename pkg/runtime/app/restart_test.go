@@ -12,17 +12,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
 
 // watched runs WatchRestarts until the end of the test, and returns the channel of Restarted.
 func watched(t *testing.T, c *Channel, check RestartCheck) <-chan struct{} {
@@ -41,7 +33,7 @@ func watched(t *testing.T, c *Channel, check RestartCheck) <-chan struct{} {
 func TestTheProbeNoticesAClosedPort(t *testing.T) {
 	t.Parallel()
 	restarted := watched(t, channelTo(t, freeAddress(t), Options{}), CheckPort)
-	eventually.True(t, func() bool { return isClosed(restarted) }, "a restart is noticed")
+	eventually.True(t, func() bool { return goroutine.IsClosed(restarted) }, "a restart is noticed")
 }
 
 // A reloader keeps the listening socket, and passes it to the next process.
@@ -55,9 +47,9 @@ func TestTheProbeNoticesAPortThatKeepsConnectionsWaiting(t *testing.T) {
 	require.NoError(t, err)
 	sent, _ := conn.Read(make([]byte, 1))
 	require.Zero(t, sent, "a probe sends nothing that a server would log")
-	require.False(t, isClosed(restarted))
+	require.False(t, goroutine.IsClosed(restarted))
 	defer time.AfterFunc(2*probeInterval, func() { conn.Close() }).Stop() // the time that the new process takes to start
-	eventually.True(t, func() bool { return isClosed(restarted) }, "a restart is noticed")
+	eventually.True(t, func() bool { return goroutine.IsClosed(restarted) }, "a restart is noticed")
 }
 
 func TestTheEndOfAGRPCAppIsNoticedWithoutACall(t *testing.T) {
@@ -74,5 +66,5 @@ func TestTheEndOfAGRPCAppIsNoticedWithoutACall(t *testing.T) {
 
 	restarted := watched(t, c, CheckCalls)
 	server.Stop()
-	eventually.True(t, func() bool { return isClosed(restarted) }, "a restart is noticed")
+	eventually.True(t, func() bool { return goroutine.IsClosed(restarted) }, "a restart is noticed")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -65,7 +66,7 @@ func TestEachFailureToConnectIsNotSent(t *testing.T) {
 				require.NotErrorIs(t, err, ErrNotListening, "the app may be running, with its actors in memory")
 				require.True(t, NotSent(err), call)
 			}
-			require.False(t, isClosed(restarted))
+			require.False(t, goroutine.IsClosed(restarted))
 		})
 	}
 }
@@ -78,7 +79,7 @@ func TestAClosedPortIsNotSentAndShowsARestart(t *testing.T) {
 			require.ErrorIs(t, err, ErrNotListening, "%s: %s", protocol, call)
 			require.True(t, NotSent(err), "%s: %s", protocol, call)
 		}
-		require.True(t, isClosed(restarted), string(protocol))
+		require.True(t, goroutine.IsClosed(restarted), string(protocol))
 	}
 }
 
@@ -113,7 +114,7 @@ func TestCallsWaitForAnAppBehindAProxyThatClosesConnections(t *testing.T) {
 		errs := callsOf(t, c)
 		return errors.Is(errs["small"], ErrUnreachable) && errors.Is(errs["stream"], ErrUnreachable)
 	}, "no call is sent")
-	require.True(t, isClosed(restarted))
+	require.True(t, goroutine.IsClosed(restarted))
 
 	down.Store(false)
 	for call, err := range callsOf(t, c) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 const (
@@ -61,16 +62,7 @@ type ending struct {
 	urgent, begun bool
 }
 
-func (e *ending) ended() bool { return isClosed(e.done) }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
+func (e *ending) ended() bool { return goroutine.IsClosed(e.done) }
 
 // mayHaveSuccessor reports whether another host may have activated the actor. It reads the clock, so it is right at
 // once after a pause of the process.
@@ -289,7 +281,7 @@ func (h *Host) await(ctx context.Context, all []*ending) (left int) {
 // disown lets other hosts activate an actor before its deactivation has ended.
 func (h *Host) disown(e *ending) {
 	e.disowned = true
-	if !isClosed(e.abandoned) {
+	if !goroutine.IsClosed(e.abandoned) {
 		close(e.abandoned)
 	}
 	h.cutAfter(e, 0)

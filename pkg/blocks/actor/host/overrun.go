@@ -40,7 +40,7 @@ type overrun struct {
 
 // mayRun reports whether the app may still run the method. It is false for a nil overrun, and after overrunLimit.
 func (o *overrun) mayRun() bool {
-	return o != nil && time.Since(o.began) < overrunLimit && (o.cancelled || !isClosed(o.ended))
+	return o != nil && time.Since(o.began) < overrunLimit && (o.cancelled || !goroutine.IsClosed(o.ended))
 }
 
 // Outlast is for a Handler's Turn whose app does not stop when a request is cancelled. It calls request, which must

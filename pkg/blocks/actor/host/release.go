@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // releaseWait is how long the next host of an actor waits for the release of its owner key.
@@ -42,7 +43,7 @@ func (h *Host) releaseNow(s *fenced.State) {
 	case <-time.After(releaseWait):
 	}
 	h.mu.Lock()
-	if !isClosed(done) { // a store that hangs must not delay each of thousands of deactivations
+	if !goroutine.IsClosed(done) { // a store that hangs must not delay each of thousands of deactivations
 		h.storePausedUntil = time.Now().Add(storePause)
 	}
 }

@@ -104,12 +104,3 @@ type Arrival struct {
 // Sender passes an event to the app and waits for the response. A nil error means that the app has processed the event.
 // The statuses DROP and RETRY are returned as errDropped and errRetry, and an unreachable app as errAppUnavailable.
 type Sender func(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

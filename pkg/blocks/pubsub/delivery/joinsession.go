@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // pickRecipient returns the process that gets the event at this moment. A session of "dapr run --join" can begin or
@@ -102,7 +103,7 @@ func (s *sessionSlots) of(session *join.Session, pod *slots) *slots {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all[session] == nil {
-		maps.DeleteFunc(s.all, func(old *join.Session, _ *slots) bool { return isClosed(old.Done()) })
+		maps.DeleteFunc(s.all, func(old *join.Session, _ *slots) bool { return goroutine.IsClosed(old.Done()) })
 		s.all[session] = newSlots(pod.bounds())
 	}
 	return s.all[session]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // Reconcile keeps one consumer running for each subscription of the broker, until ctx ends. ready is called when each
@@ -51,7 +52,7 @@ type reconciler struct {
 // apply stops, updates and starts consumers until the consumers match the wanted subscriptions. apply deletes entries
 // from wanted.
 func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.Subscription) {
-	maps.DeleteFunc(r.ended, func(_ string, c chan struct{}) bool { return isClosed(c) })
+	maps.DeleteFunc(r.ended, func(_ string, c chan struct{}) bool { return goroutine.IsClosed(c) })
 	topicsChanged := false
 	for topic, t := range r.tasks {
 		s := wanted[topic]

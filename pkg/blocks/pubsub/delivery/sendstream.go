@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // Stream is a client that receives the events of one topic over a gRPC stream. The
@@ -41,7 +42,7 @@ func NewStream(server runtimev1.Dapr_SubscribeTopicEventsAlpha1Server, ended <-c
 
 // HasStarted reports whether the sidecar has tried to send the initial response, which confirms the subscription to the
 // client.
-func (s *Stream) HasStarted() bool { return isClosed(s.started) }
+func (s *Stream) HasStarted() bool { return goroutine.IsClosed(s.started) }
 
 // Start tells the client that it is subscribed.
 func (s *Stream) Start() error {

@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // A target is the actor or workflow instance to which a rule routes an event. A slow target must not hold up the events
@@ -90,7 +91,7 @@ func (qs *targetQueues) leave(t *ticket) {
 	defer qs.mu.Unlock()
 	qs.size.Add(-1)
 	q := t.queue
-	if !isClosed(t.ready) {
+	if !goroutine.IsClosed(t.ready) {
 		q.waiting = slices.DeleteFunc(q.waiting, func(other *ticket) bool { return other == t })
 		return
 	}
@@ -173,7 +174,7 @@ func (e *event) leaveQueue() {
 // has ended, or if the event was returned to the broker to make room for other events.
 func (e *event) awaitTarget(ctx context.Context) bool {
 	e.joinQueue(ctx)
-	if e.ticket == nil || isClosed(e.ticket.ready) {
+	if e.ticket == nil || goroutine.IsClosed(e.ticket.ready) {
 		return true
 	}
 	c := e.consumer

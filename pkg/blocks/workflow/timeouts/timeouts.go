@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // ErrorType is the type of the failure that a workflow gets. Workflows depend on it.
@@ -171,7 +172,7 @@ func (r *Run) Await(done <-chan struct{}, began func() time.Time) error {
 				over = time.After(left)
 			}
 		}
-		if isClosed(held) {
+		if goroutine.IsClosed(held) {
 			w.lastTimeout = time.Now()
 			w.mu.Unlock()
 			return &Error{Activity: r.task.name, AppID: w.appID, Limit: limit}
@@ -187,15 +188,6 @@ func (r *Run) Await(done <-chan struct{}, began func() time.Time) error {
 		case <-held:
 		case <-changed:
 		}
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 

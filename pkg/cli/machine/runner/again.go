@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 // describe adds to a note which app and run it is about.
@@ -109,7 +110,7 @@ func (m *member) successor(ctx context.Context, wasAsked bool) *member {
 		next.past = m.past
 	}
 	close(next.turn)
-	if isClosed(m.up) {
+	if goroutine.IsClosed(m.up) {
 		close(next.up) // the start of all apps is reported once
 	}
 	return next

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 const (
@@ -34,7 +35,7 @@ func newDelays() backoff.Doubling {
 // endsRun reports whether the end of a member must stop all apps. Otherwise it plans the app's restart, if one is due.
 func (t *together) endsRun(m *member, startErr error, request *stopRequest) bool {
 	// The policy "always" covers an app that has run, and whose command cannot be launched again.
-	isCovered := m.options.Restart == RestartAlways && isClosed(m.started)
+	isCovered := m.options.Restart == RestartAlways && goroutine.IsClosed(m.started)
 	cannotStart := startErr != nil && !isCovered
 	failsDetach := m.failed() && t.Background.isAwaited()
 	switch {

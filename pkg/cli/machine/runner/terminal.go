@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 const (
@@ -28,7 +29,7 @@ func (r *run) launchOnTerminal(cmd *exec.Cmd) (*process.Process, error) {
 // onCtrlC reports whether a Ctrl-C is forwarded to the app, for example to break into its debugger. Otherwise onCtrlC
 // stops all apps.
 func (r *run) onCtrlC() (forward bool) {
-	if r.justGotCtrlC() || isClosed(r.stopping) {
+	if r.justGotCtrlC() || goroutine.IsClosed(r.stopping) {
 		r.stopAll()
 		return false
 	}
@@ -46,7 +47,7 @@ func (r *run) endedByCtrlC() bool {
 	if !r.justGotCtrlC() || !r.app.Ended() {
 		return false
 	}
-	if !isClosed(r.stopping) {
+	if !goroutine.IsClosed(r.stopping) {
 		r.stopAll()
 		<-r.stopping
 	}

@@ -179,7 +179,7 @@ func (t *together) announceStop() {
 func (t *together) started() []process.Footprint {
 	var all []process.Footprint
 	for _, m := range t.latest {
-		if isClosed(m.started) && !isClosed(m.ended) {
+		if goroutine.IsClosed(m.started) && !goroutine.IsClosed(m.ended) {
 			all = append(all, process.SidecarOnly(m.options.Layout, m.options.Grace, m.run.sidecar.PID))
 		}
 	}
@@ -276,7 +276,7 @@ func (t *together) live(m *member, i int, finish func()) {
 
 // noteUp announces that an app is up. It is called again after each restart.
 func (t *together) noteUp(m *member, r *run) {
-	first := !isClosed(m.up)
+	first := !goroutine.IsClosed(m.up)
 	if first {
 		close(m.up)
 	}
@@ -361,12 +361,12 @@ func (m *member) reaches(ctx context.Context, stage Stage) bool {
 	case Completed:
 		return !m.failed()
 	case Healthy:
-		if isClosed(m.ended) {
+		if goroutine.IsClosed(m.ended) {
 			return false
 		}
 		cancel := m.run.Background.afterTimeout(func() { m.run.giveUp("it does not pass its health check") })
 		defer cancel()
-		for !isClosed(m.ended) && ctx.Err() == nil {
+		for !goroutine.IsClosed(m.ended) && ctx.Err() == nil {
 			if m.run.healthy(ctx) {
 				return true
 			}
@@ -374,16 +374,7 @@ func (m *member) reaches(ctx context.Context, stage Stage) bool {
 		}
 		return false
 	}
-	return isClosed(m.started)
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
+	return goroutine.IsClosed(m.started)
 }
 
 // prepare chooses the ports of the apps, binds those of the sidecars, and starts the session of the apps.

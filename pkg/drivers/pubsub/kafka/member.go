@@ -12,6 +12,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/time/rate"
+
+	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
 const (
@@ -198,19 +200,10 @@ func (m *member) awaitHandlers(stopped []*partition) {
 		select {
 		case <-p.done:
 		case <-ctx.Done():
-			if !isClosed(p.done) {
+			if !goroutine.IsClosed(p.done) {
 				m.log.Warnf("the app has not finished an event of %s within %s of a rebalance, so that event can arrive again", p.id, handlerPatience)
 			}
 		}
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 
