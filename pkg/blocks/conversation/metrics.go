@@ -2,12 +2,12 @@ package conversation
 
 import (
 	"cmp"
-	"strings"
 
 	contrib "github.com/dapr/components-contrib/conversation"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // opConverse is the operation in the metrics: an index of the names in newMetrics.
@@ -39,7 +39,7 @@ func (t *tokenMetrics) count(of about, resp *contrib.Response) {
 	}
 	const longestName = 200
 	name := cmp.Or(of.secrets.Text(resp.Model), of.model)
-	name = t.models.Limit(strings.ToValidUTF8(name[:min(len(name), longestName)], ""))
+	name = t.models.Limit(printable.Head(name, longestName))
 	t.total.WithLabelValues(of.component, t.namespace, name, "input").Add(float64(resp.Usage.PromptTokens))
 	t.total.WithLabelValues(of.component, t.namespace, name, "output").Add(float64(resp.Usage.CompletionTokens))
 }

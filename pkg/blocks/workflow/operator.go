@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -20,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/urlquery"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const (
@@ -98,18 +98,13 @@ func listed(s record.Summary) workflowapi.Instance {
 	}
 	return workflowapi.Instance{
 		ID: s.ID, Name: s.Name, Key: s.Key, Status: statusName(s.Status), Created: s.Created, FirstCreated: s.FirstCreated, Updated: s.Updated, RerunAs: s.Rerun.ID,
-		CustomStatus: shorten(s.CustomStatus.GetValue()), Failure: shorten(failure), Stall: shorten(s.Stall.GetExecutionStalled().GetDescription()),
+		CustomStatus: listedText(s.CustomStatus.GetValue()), Failure: listedText(failure), Stall: listedText(s.Stall.GetExecutionStalled().GetDescription()),
 		Parent: s.Start.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId(), OrderingKey: workflowkey.OrderingOf(s.Start),
-		StallReason: workflowhistory.StallReason(s.Stall.GetExecutionStalled()), StallErrorType: uncaught.GetErrorType(), StallError: shorten(uncaught.GetErrorMessage()),
+		StallReason: workflowhistory.StallReason(s.Stall.GetExecutionStalled()), StallErrorType: uncaught.GetErrorType(), StallError: listedText(uncaught.GetErrorMessage()),
 	}
 }
 
-func shorten(text string) string {
-	if len(text) <= maxListedText {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxListedText], "") + "…"
-}
+func listedText(text string) string { return printable.CutBytes(text, maxListedText, "…") }
 
 var (
 	listParams = jsonbody.Params([]string{"status", "name", "key", "idPrefix", "createdAfter", "createdBefore"}, "limit", "token", "reindex")

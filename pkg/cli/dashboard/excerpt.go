@@ -5,6 +5,8 @@ import (
 	"html"
 	"regexp"
 	"unicode/utf8"
+
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const (
@@ -64,23 +66,12 @@ func cutEnd(all []fragment) []fragment {
 	for i, f := range all {
 		length := utf8.RuneCountInString(f.Text)
 		if length > room {
-			all[i].Text = cut(f.Text, room)
+			all[i].Text = printable.Cut(f.Text, room, cutMark)
 			return all[:i+1]
 		}
 		room -= length
 	}
 	return all
-}
-
-// cut returns at most the first limit characters of a text, and marks a cut.
-func cut(text string, limit int) string {
-	for i := range text {
-		if limit == 0 {
-			return text[:i] + cutMark
-		}
-		limit--
-	}
-	return text
 }
 
 // preview returns the start of a value, for a list.
@@ -90,5 +81,5 @@ func preview(data []byte) string {
 	if json.Valid(data) {
 		start = unescape(start)
 	}
-	return cut(string(start), previewLength)
+	return printable.Cut(string(start), previewLength, cutMark)
 }

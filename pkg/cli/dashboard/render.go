@@ -40,7 +40,7 @@ func (s *Server) parseTemplates() {
 		"metric": metricName, "kind": kindOf, "cause": causeOf,
 		"size":   func(bytes int) string { return quantity.Format(int64(bytes)) },
 		"extent": extent,
-		"cut":    func(text string) string { return cut(text, previewLength) },
+		"cut":    func(text string) string { return printable.Cut(text, previewLength, cutMark) },
 		"int":    func(n int64) int { return int(n) },
 		"target": func(path string) pubsubrule.Target {
 			t, _ := pubsubrule.ParseTarget(path) // a path of the app has no Kind

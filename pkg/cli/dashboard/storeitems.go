@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // hitsPerPage is the number of results of a query on one page.
@@ -130,7 +131,7 @@ func loadItem(kind stores.Kind) func(context.Context, *request) (any, error) {
 			d = itemDetails{Store: store.Name, Content: item.Content, Metadata: metadataOf(item), Payload: item.Payload, Dimensions: len(item.Values)}
 			d.Command = r.storeCommand(store, "get", []string{r.Get("in"), item.ID})
 			values, err := json.Marshal(item.Values)
-			d.Values = cut(strings.ReplaceAll(string(values), ",", ", "), maxShown)
+			d.Values = printable.Cut(strings.ReplaceAll(string(values), ",", ", "), maxShown, cutMark)
 			return err
 		})
 		return d, err

@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf16"
 
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
@@ -68,15 +69,11 @@ func (r Redactor) Object(object []byte, limit int) (line string, truncated bool)
 		}
 		if len(text) > limit {
 			_ = json.Unmarshal([]byte(text), &text) // a string is truncated as such, and anything else as its JSON
-			text, truncated = quote(cut(text, limit)), true
+			text, truncated = quote(printable.Head(text, limit)+"…"), true
 		}
 		fields = append(fields, quote(name)+":"+text)
 	}
 	return "{" + strings.Join(fields, ",") + "}", truncated
-}
-
-func cut(text string, limit int) string {
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "") + "…"
 }
 
 // copier copies JSON, and keeps the order of its fields. It stops soon after limit bytes.
@@ -174,7 +171,7 @@ func (c copier) text(text string) string {
 		return text // with its spaces, so that a search finds what is shown
 	}
 	if searched := 2*c.limit + 4096; len(text) > searched { // a secret that begins before the limit is still whole
-		return c.plain(cut(text, searched)) + strings.Repeat(" ", c.limit) // it counts as truncated, however much is masked
+		return c.plain(printable.Head(text, searched)+"…") + strings.Repeat(" ", c.limit) // it counts as truncated, however much is masked
 	}
 	return c.plain(text)
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // Path begins the routes:
@@ -141,11 +143,8 @@ func (o Origin) Summary() string {
 		return o.Reason
 	}
 	const shown = 160 // the error page of a web framework has a head before its message
-	response := []rune(strings.Join(strings.Fields(o.Answer), " "))
-	if len(response) > shown {
-		response = append(response[:shown-1], '…')
-	}
-	return o.Reason + ": " + string(response)
+	response := strings.Join(strings.Fields(o.Answer), " ")
+	return o.Reason + ": " + printable.Fit(response, shown, "…")
 }
 
 // Replay asks the sidecar to send some dead letters of a subscription to its app.

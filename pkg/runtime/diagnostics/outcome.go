@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
@@ -39,10 +40,7 @@ func MarkFailed(span trace.Span, reason string) {
 }
 
 func cut(text string) string {
-	if len(text) > maxReason {
-		text = text[:maxReason] + "…"
-	}
-	return strings.ToValidUTF8(text, "")
+	return strings.ToValidUTF8(printable.CutBytes(text, maxReason, "…"), "")
 }
 
 // Refusal marks an error as one with which a server refuses a request itself, whatever status the client gets.

@@ -2,13 +2,13 @@ package driverreport
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"time"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
@@ -118,7 +118,7 @@ func (s *Receiving) set(part string, err error, until time.Time) {
 		f.since = now
 	}
 	reason := s.secrets.Err(err).Error()
-	s.failures[part] = failure{reason: strings.ToValidUTF8(reason[:min(len(reason), maxReason)], ""), since: f.since, until: until}
+	s.failures[part] = failure{reason: printable.Head(reason, maxReason), since: f.since, until: until}
 }
 
 // entry returns the oldest failure that has not ended.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/urlquery"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // Params returns the form of a request that has its fields in the URL's query. The conditions restrict the operation.
@@ -43,7 +44,7 @@ func (f *Form) CheckParams(r *http.Request) error {
 		if l.hasParam(key) || strings.HasPrefix(key, "metadata.") {
 			continue
 		}
-		name := truncate([]byte(key))
+		name := printable.Head(key, maxName)
 		if problem := l.paramProblem(name); problem != "" && params.Get(key) != "" {
 			return errParam(name, problem)
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const (
@@ -31,10 +33,6 @@ func within(part string, e *Error) *Error {
 		e.Field = join(part, e.Field)
 	}
 	return e
-}
-
-func truncate(text []byte) string {
-	return strings.ToValidUTF8(string(text[:min(len(text), maxName)]), "")
 }
 
 // value passes the next value, which belongs to the field f. outer is the position of the enclosing object.
@@ -67,7 +65,7 @@ func (w *walk) object(f *field, outer int) *Error {
 		key := w.unquoted()
 		i := f.index(key)
 		if i < 0 {
-			name, value := truncate(key), w.skip()
+			name, value := printable.Head(string(key), maxName), w.skip()
 			if e := w.unknown(f, name, value); e != nil {
 				return e
 			}
@@ -183,11 +181,11 @@ func (w *walk) distinctKeys(f *field) *Error {
 	for w.at++; w.more(); {
 		key := w.unquoted()
 		if seen[string(key)] {
-			return errRepeated(truncate(key))
+			return errRepeated(printable.Head(string(key), maxName))
 		}
 		seen[string(key)] = true
 		if e := w.value(f, 0); e != nil {
-			return within(truncate(key), e)
+			return within(printable.Head(string(key), maxName), e)
 		}
 	}
 	return nil
@@ -195,7 +193,7 @@ func (w *walk) distinctKeys(f *field) *Error {
 
 // enum checks the name of an enum's value, which protojson ignores like an unknown field.
 func (w *walk) enum(f *field) *Error {
-	name := truncate(w.unquoted())
+	name := printable.Head(string(w.unquoted()), maxName)
 	if name == "" || f.enum.Values().ByName(protoreflect.Name(name)) != nil {
 		return nil
 	}

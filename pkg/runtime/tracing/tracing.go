@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // Options configure a Tracer.
@@ -220,9 +220,4 @@ func setAttributes(span trace.Span, attributes []attribute.KeyValue, more ...att
 const longestText = 1 << 10
 
 // shorten cuts a text to longestText. Unlike the SDK's limit, it does not keep the memory of the rest.
-func shorten(text string) string {
-	if len(text) <= longestText {
-		return text
-	}
-	return strings.Clone(strings.ToValidUTF8(text[:longestText], ""))
-}
+func shorten(text string) string { return printable.CutBytes(text, longestText, "") }

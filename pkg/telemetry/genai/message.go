@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // Message is an element of InputMessages or OutputMessages.
@@ -92,7 +94,7 @@ func (m Message) within(room, shortest int) []byte {
 		short.Parts = make([]Part, len(m.Parts))
 		size := 0
 		for i, p := range m.Parts {
-			p.Content, p.Arguments, p.Response = cut(p.Content, most), cutValue(p.Arguments, most), cutValue(p.Response, most)
+			p.Content, p.Arguments, p.Response = printable.CutBytes(p.Content, most, cutMark), cutValue(p.Arguments, most), cutValue(p.Response, most)
 			short.Parts[i] = p
 			size += len(p.Type) + len(p.Content) + len(p.Arguments) + len(p.Response)
 		}
@@ -131,7 +133,7 @@ func EncodeValue(text string, limit int) string {
 		if most < shortestText {
 			return ""
 		}
-		value = String(cut(text, most))
+		value = String(printable.CutBytes(text, most, cutMark))
 	}
 	return string(value)
 }
@@ -152,7 +154,7 @@ func cutValue(value json.RawMessage, most int) json.RawMessage {
 	if len(value) <= most {
 		return value
 	}
-	return String(cut(Plain(value), most))
+	return String(printable.CutBytes(Plain(value), most, cutMark))
 }
 
 // Plain returns the text of a JSON string, and any other value as it is.
@@ -162,13 +164,6 @@ func Plain(value json.RawMessage) string {
 		return string(value)
 	}
 	return text
-}
-
-func cut(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + cutMark
 }
 
 // encode does not escape HTML, so that a search finds "<EMAIL_ADDRESS>". It returns nil for a number that JSON does not have.

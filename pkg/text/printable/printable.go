@@ -1,4 +1,4 @@
-// Package printable makes text from files, spans and other programs safe to print on a terminal.
+// Package printable makes text from files, spans and other programs safe to print on a terminal, and shortens it.
 package printable
 
 import (

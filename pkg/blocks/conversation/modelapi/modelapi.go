@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // maxResponse is the largest response, in bytes. A model writes some hundred kilobytes at most.
@@ -187,22 +188,14 @@ func errorIn(body []byte) (e *StatusError, declared bool) {
 	}
 	fields, _ := whole.Error.(map[string]any)
 	message := cmp.Or(text(fields["message"]), text(whole.Error))
-	e = &StatusError{Message: short(cmp.Or(message, text(whole.Message), string(body))), Code: text(fields["code"]), Param: text(fields["param"])}
+	const longestMessage = 500
+	message = strings.TrimSpace(cmp.Or(message, text(whole.Message), string(body)))
+	e = &StatusError{Message: printable.CutBytes(message, longestMessage, "…"), Code: text(fields["code"]), Param: text(fields["param"])}
 	e.Status = cmp.Or(statuses[e.Code], statuses[text(fields["type"])], http.StatusOK)
 	if code, _ := fields["code"].(float64); code >= 400 && code < 600 {
 		e.Status = int(code)
 	}
 	return e, message != "" || e.Code != "" || e.Status != http.StatusOK
-}
-
-// short returns the beginning of a text.
-func short(text string) string {
-	const most = 500
-	text = strings.TrimSpace(text)
-	if len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "…"
-	}
-	return text
 }
 
 // IsFinal reports whether an error is a *StatusError that repeating the request cannot change.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const (
@@ -88,7 +89,7 @@ func (a Attempt) Next(failed *protos.HistoryEvent) Attempt {
 	details := detailsOf(failed)
 	return Attempt{
 		Failed: max(a.Failed, AttemptOf(failed)) + 1, Exempt: a.Exempt, FailedAt: failed.GetTimestamp().AsTime(),
-		ErrorType: shorten(details.GetErrorType(), maxMessage), Error: shorten(details.GetErrorMessage(), maxMessage),
+		ErrorType: printable.Head(details.GetErrorType(), maxMessage), Error: printable.Head(details.GetErrorMessage(), maxMessage),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // These fields are added to Dapr's messages, and are stored.
@@ -34,7 +35,7 @@ func AttemptOf(result *protos.HistoryEvent) int {
 func Stall(failure *protos.TaskFailureDetails) *protos.ExecutionStalledEvent {
 	stall := workflowhistory.FailureStall(failure)
 	if trace := failure.GetStackTrace().GetValue(); trace != "" {
-		workflowhistory.AddField(stall, stackTraceField, version, []byte(shorten(trace, maxStackTrace)))
+		workflowhistory.AddField(stall, stackTraceField, version, []byte(printable.Head(trace, maxStackTrace)))
 	}
 	return stall
 }

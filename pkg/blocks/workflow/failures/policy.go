@@ -142,8 +142,3 @@ func hasWords(text, words string) bool {
 	}
 	return false
 }
-
-// shorten returns a copy of at most limit bytes of a text.
-func shorten(text string, limit int) string {
-	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), limit)], ""))
-}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // AddCause makes the error of the step that has failed a child workflow the inner failure of the child's error. No SDK
@@ -26,5 +28,5 @@ func AddCause(req *protos.WorkflowRequest, res *protos.WorkflowResponse) {
 }
 
 func brief(f *protos.TaskFailureDetails) *protos.TaskFailureDetails {
-	return &protos.TaskFailureDetails{ErrorType: shorten(f.GetErrorType(), maxMessage), ErrorMessage: shorten(f.GetErrorMessage(), maxMessage)}
+	return &protos.TaskFailureDetails{ErrorType: printable.Head(f.GetErrorType(), maxMessage), ErrorMessage: printable.Head(f.GetErrorMessage(), maxMessage)}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 // maxLogged limits an instance's id and its workflow's name in the log, in characters.
@@ -23,9 +25,6 @@ func (o *Observer) logEnd(e *protos.ExecutionStartedEvent, status protos.Orchest
 
 // quoted puts a user's text in single quotes that it cannot close. The logger escapes control characters.
 func quoted(text string) string {
-	short := fmt.Sprintf("%.*s", maxLogged, text)
-	if len(short) < len(text) {
-		short += "…"
-	}
+	short := printable.Cut(text, maxLogged, "…")
 	return "'" + strings.ReplaceAll(strings.ReplaceAll(short, `\`, `\\`), "'", `\'`) + "'"
 }

@@ -10,7 +10,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
+
+// commandLength is the most characters of a command line in a table.
+const commandLength = 20
 
 type listOptions struct {
 	*cmdutil.Factory
@@ -117,7 +121,7 @@ func shortTable(running []apps.Instance) cmdutil.Table {
 	t := cmdutil.Table{Headers: []string{"APP ID", "HTTP PORT", "GRPC PORT", "APP PORT", "COMMAND", "AGE", "DAPRD PID", "APP PID", "STATUS"}}
 	for _, i := range running {
 		t.Rows = append(t.Rows, []string{
-			i.AppID, strconv.Itoa(i.HTTPPort), strconv.Itoa(i.GRPCPort), strconv.Itoa(i.AppPort), shorten(i.Command),
+			i.AppID, strconv.Itoa(i.HTTPPort), strconv.Itoa(i.GRPCPort), strconv.Itoa(i.AppPort), printable.Fit(i.Command, commandLength, "..."),
 			i.Age, strconv.Itoa(i.DaprdPID), strconv.Itoa(i.AppPID), i.Status,
 		})
 	}
@@ -131,19 +135,10 @@ func table(running []apps.Instance) cmdutil.Table {
 	}}
 	for _, i := range running {
 		t.Rows = append(t.Rows, []string{
-			i.AppID, strconv.Itoa(i.HTTPPort), strconv.Itoa(i.GRPCPort), strconv.Itoa(i.AppPort), shorten(i.Command),
+			i.AppID, strconv.Itoa(i.HTTPPort), strconv.Itoa(i.GRPCPort), strconv.Itoa(i.AppPort), printable.Fit(i.Command, commandLength, "..."),
 			i.Age, i.Created, strconv.Itoa(i.DaprdPID), strconv.Itoa(i.CLIPID), strconv.Itoa(i.AppPID),
 			i.RunTemplatePath, i.AppLogPath, i.DaprdLogPath, i.RunTemplateName, i.Status,
 		})
 	}
 	return t
-}
-
-// shorten cuts a command line to 20 characters.
-func shorten(command string) string {
-	const longest = 20
-	if runes := []rune(command); len(runes) > longest {
-		return string(runes[:longest-3]) + "..."
-	}
-	return command
 }

@@ -160,12 +160,7 @@ func itemCells(item stores.Item) []string {
 	return []string{item.ID, preview(readable(shown.Metadata, "")), preview(body)}
 }
 
-func preview(text string) string {
-	if short := fmt.Sprintf("%.*s", previewLength, text); short != text {
-		return short + "…"
-	}
-	return text
-}
+func preview(text string) string { return printable.Cut(text, previewLength, "…") }
 
 // readable returns JSON without the escapes that many encoders write for letters beyond ASCII.
 func readable(text []byte, indent string) string {

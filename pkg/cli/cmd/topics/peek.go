@@ -103,7 +103,7 @@ func (opts *options) showPage(page topics.Page) error {
 		}
 		reason, attempts := origin.Summary(), origin.Attempts
 		if e.Failure != nil {
-			reason, attempts = shorten(e.Failure.Reason, shownReason), e.Failure.Attempts
+			reason, attempts = printable.Fit(strings.TrimSpace(e.Failure.Reason), shownReason, "…"), e.Failure.Attempts
 		}
 		note := ""
 		if e.MaybeDone {
@@ -128,12 +128,5 @@ func shortData(e topicapi.Event) string {
 	if e.Binary != nil {
 		data = "base64:" + base64.StdEncoding.EncodeToString(e.Binary)
 	}
-	return shorten(data, shownData)
-}
-
-func shorten(text string, characters int) string {
-	if runes := []rune(strings.TrimSpace(text)); len(runes) > characters {
-		return string(runes[:characters-1]) + "…"
-	}
-	return text
+	return printable.Fit(strings.TrimSpace(data), shownData, "…")
 }

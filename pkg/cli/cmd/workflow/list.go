@@ -181,9 +181,4 @@ func (opts *options) age(t time.Time) string {
 	return cmdutil.Age(max(0, opts.Now().Sub(t)))
 }
 
-func cut(s string) string {
-	if short := fmt.Sprintf("%.*s", cellLength, s); len(short) < len(s) {
-		return short + "..."
-	}
-	return s
-}
+func cut(s string) string { return printable.Cut(s, cellLength, "...") }

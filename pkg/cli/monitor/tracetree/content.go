@@ -3,11 +3,11 @@ package tracetree
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
@@ -131,12 +131,6 @@ func (t Turn) Brief(characters int) string {
 		words = append(words, strings.TrimSpace(item.Label+" "+item.text))
 	}
 	// Some credentials are recognized by what follows them, so Mask sees more than is shown.
-	return shorten(secrettext.Mask(shorten(strings.Join(words, " "), characters+maskedAhead)), characters)
-}
-
-func shorten(text string, characters int) string {
-	if short := fmt.Sprintf("%.*s", characters, text); len(short) < len(text) {
-		return short + "…"
-	}
-	return text
+	start := printable.Cut(strings.Join(words, " "), characters+maskedAhead, "…")
+	return printable.Cut(secrettext.Mask(start), characters, "…")
 }

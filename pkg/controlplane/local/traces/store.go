@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
 	"github.com/hyperdapr/dapr/pkg/telemetry/genai"
 	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const (
@@ -164,13 +165,13 @@ func normalize(s *zipkin.Span) error {
 	if s.Timestamp <= 0 { // it is optional
 		s.Timestamp = time.Now().UnixMicro()
 	}
-	s.Name = cut(s.Name)
+	s.Name = printable.Head(s.Name, maxTag)
 	if s.LocalEndpoint != nil {
-		s.LocalEndpoint.ServiceName = cut(s.LocalEndpoint.ServiceName)
+		s.LocalEndpoint.ServiceName = printable.Head(s.LocalEndpoint.ServiceName, maxTag)
 	}
 	s.Annotations = s.Annotations[:min(len(s.Annotations), maxTags)]
 	for i := range s.Annotations {
-		s.Annotations[i].Value = cut(s.Annotations[i].Value)
+		s.Annotations[i].Value = printable.Head(s.Annotations[i].Value, maxTag)
 	}
 	for name, value := range s.Tags {
 		if len(s.Tags) > maxTags && name != zipkin.ErrorTag || len(name) > maxTag {
@@ -178,17 +179,13 @@ func normalize(s *zipkin.Span) error {
 			continue
 		}
 		if genai.IsContent(name) {
-			s.Tags[name] = cutTo(value, genai.MaxContent)
+			s.Tags[name] = printable.Head(value, genai.MaxContent)
 		} else {
-			s.Tags[name] = cut(value)
+			s.Tags[name] = printable.Head(value, maxTag)
 		}
 	}
 	return nil
 }
-
-func cut(text string) string { return cutTo(text, maxTag) }
-
-func cutTo(text string, most int) string { return strings.ToValidUTF8(text[:min(len(text), most)], "") }
 
 // clean deletes old spans, after many new ones.
 func (s *Store) clean(ctx context.Context, added int) error {

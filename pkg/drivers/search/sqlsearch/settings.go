@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/analysis"
+	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
 const maxSearchable = 256
@@ -74,7 +75,7 @@ func (s *Store) Properties(index string, given map[string]string) (string, error
 		slices.Sort(ignored)
 		names := strings.Join(ignored, ", ")
 		s.log.Warn("this search store ignores some settings of an index", "index", index,
-			"ignored", strings.ToValidUTF8(names[:min(len(names), 200)], ""), "known", strings.Join(known, ", "))
+			"ignored", printable.Head(names, 200), "known", strings.Join(known, ", "))
 	}
 	return filter.JSON(kept), nil
 }
