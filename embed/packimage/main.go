@@ -13,6 +13,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/google/go-containerregistry/pkg/name"
+
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 )
 
@@ -51,7 +53,7 @@ func run(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(image.SavePinned(f, ref, index, digest.String()), f.Close()); err != nil {
+	if err := errors.Join(image.Save(f, []name.Tag{ref}, index, digest.String()), f.Close()); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "%s@%s\n%s\n", ref, digest, strings.Join(architectures, ","))

@@ -243,7 +243,7 @@ func (a *apps) refusals(t *testing.T) {
 	before := a.Offset()
 	refused := func(by time.Duration, want error, text string, except ...string) {
 		t.Helper()
-		err := a.Advance(t.Context(), by, patience, except...)
+		_, err := a.Jump(t.Context(), by, patience, except...)
 		require.ErrorIs(t, err, want)
 		assert.ErrorContains(t, err, text)
 	}
@@ -413,11 +413,12 @@ func (a *apps) busy(t *testing.T) {
 	a.notQuiet(t, "not idle after 0s:\n  app shop: the call POST /v1.0/invoke/mail/method/slow runs")
 
 	before := a.Offset()
-	err := a.Advance(t.Context(), time.Hour, 0)
+	_, err := a.Jump(t.Context(), time.Hour, 0)
 	require.ErrorIs(t, err, testclock.ErrBusy)
 	assert.ErrorContains(t, err, "the clock has not advanced")
 	assert.Equal(t, before, a.Offset())
-	require.NoError(t, a.Advance(t.Context(), time.Hour, patience, "/method/slow"))
+	_, err = a.Jump(t.Context(), time.Hour, patience, "/method/slow")
+	require.NoError(t, err)
 }
 
 func (a *apps) workflow(t *testing.T) {

@@ -154,7 +154,8 @@ func (w *world) take() (got []string) {
 func (w *world) advance(t *testing.T, by time.Duration) {
 	t.Helper()
 	before := w.Offset()
-	require.NoError(t, w.Advance(t.Context(), by, patience))
+	_, err := w.Jump(t.Context(), by, patience)
+	require.NoError(t, err)
 	require.Equal(t, by, w.Offset()-before)
 }
 

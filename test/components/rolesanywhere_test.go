@@ -31,6 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	testauthority "github.com/hyperdapr/dapr/test/helpers/authority"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 var rolesAnywhereSignature = regexp.MustCompile(`^AWS4-X509-ECDSA-SHA256 Credential=(\d+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)$`)
@@ -160,12 +161,12 @@ func TestRolesAnywhereAfterRotations(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, logIn(first.Anchors, first), "Ed25519")
 
-	second, err := authority.Rotate(first, o)
+	second, err := rotation.Rotate(first, o)
 	require.NoError(t, err)
 	require.ErrorContains(t, logIn(second.Anchors, second), "Ed25519")
 	require.NoError(t, logIn(firstRoot(second), second))
 
-	third, err := authority.Rotate(second, o)
+	third, err := rotation.Rotate(second, o)
 	require.NoError(t, err)
 	require.ErrorContains(t, logIn(third.Anchors, third), "at most two certificates")
 	require.NoError(t, logIn(firstRoot(second), third), "the old issuer has signed the new one")
@@ -183,7 +184,7 @@ func TestRolesAnywhereDriverAfterRenewals(t *testing.T) {
 	previous, rotated := first, first
 	for range 3 {
 		previous = rotated
-		rotated, err = authority.Rotate(previous, o)
+		rotated, err = rotation.Rotate(previous, o)
 		require.NoError(t, err)
 	}
 	for name, c := range map[string]struct{ stored, atAWS authority.Bundle }{

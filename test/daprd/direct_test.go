@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
@@ -64,7 +65,7 @@ func TestSwitchForDirectConnections(t *testing.T) {
 			s.WaitFor("/v1.0/healthz")
 			outgoing := func() string { return s.Call(http.MethodGet, "/v1.0/invoke/witness/method/m", "").Body }
 			incoming := func() bool {
-				c := direct.NewClient(s.Address, s.Secret, insecure.NewCredentials(), 1<<20)
+				c := direct.NewClient(replicas.New(s.Address, net.DefaultResolver.LookupHost), s.Address, s.Secret, insecure.NewCredentials(), 1<<20)
 				defer c.Close()
 				c.Enable()
 				_, sent, err := c.Call(t.Context(), &app.Request{Verb: http.MethodGet, Path: "m"})

@@ -2,11 +2,9 @@ package actor
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
-	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -48,14 +46,6 @@ func (b *Block) report(types []string) {
 	b.reported = types
 	b.o.Work.AddActorTypes(types)
 	b.placement.SetTypes(slices.Concat(types, b.internal))
-}
-
-// CallInternal is host.Host.Call for an actor of an internal type, of this app or another one.
-func (b *Block) CallInternal(ctx context.Context, c host.Call) (*app.Response, error) {
-	if b.placement == nil {
-		return nil, errors.New("actor runtime is not configured: " + b.o.WhyNoPlacement)
-	}
-	return b.host.Call(ctx, c)
 }
 
 // Host returns the host of all actors, or nil if the sidecar has no placement.

@@ -34,7 +34,7 @@ func (ts *timers) probe(p testhooks.Probe, s *testhooks.Status) {
 				s.Add(testhooks.Running, name()+" fires")
 				continue
 			}
-			s.PlanSeries(p, testhooks.Series{
+			s.Plan(p, testhooks.Series{
 				Name: name, First: t.due,
 				Next:  func(previous time.Time, done uint32) (time.Time, bool) { return t.plan.Next(previous, t.done+done) },
 				After: func(at time.Time) (time.Time, bool) { return t.plan.NextAfter(t.due, at, t.done) },

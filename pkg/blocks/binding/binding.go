@@ -23,7 +23,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binding/cronjob"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -107,10 +106,6 @@ type Options struct {
 	Hooks testhooks.Hooks
 	// Symptoms gets the requests that the app refuses. It may be nil.
 	Symptoms *diagnostics.Recorder
-	// Test is used if Hooks is nil.
-	//
-	// Deprecated: The sidecar sets Hooks.
-	Test *testapi.Mode
 }
 
 // Block calls output bindings, and passes the events of input bindings to the app. It is
@@ -143,7 +138,6 @@ func New(o Options) *Block {
 	if o.AfterGrace == nil {
 		o.AfterGrace = func(grace time.Duration, cut func()) { time.AfterFunc(grace, cut) }
 	}
-	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	b := &Block{
 		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.processor.binding"),
 		calls:  telemetry.NewComponentMetrics(o.Metrics, "output_binding", o.Namespace),

@@ -90,7 +90,7 @@ func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status)
 		case !next.After(c.hooks.Now()):
 			s.Add(testhooks.Running, what+" fires")
 		default:
-			s.PlanSeries(p, c.series(what, next))
+			s.Plan(p, c.series(what, next))
 		}
 	}
 }

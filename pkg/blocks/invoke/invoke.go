@@ -135,7 +135,6 @@ var _ peer.Handler = (*Block)(nil)
 
 // New returns a block. It can call other apps after Apply.
 func New(o Options) *Block {
-	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	if o.MaxBodySize <= 0 {
 		o.MaxBodySize = defaults.MaxBodySize
 	}

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -48,10 +47,6 @@ type Options struct {
 	Metrics  *telemetry.Metrics
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// Test is used if Hooks is nil.
-	//
-	// Deprecated: The sidecar sets Hooks.
-	Test *testapi.Mode
 	// Symptoms gets what fails. It may be nil.
 	Symptoms *diagnostics.Recorder
 	// Load slows the firings down to what the components carry. It may be nil.
@@ -87,7 +82,6 @@ var (
 
 // New returns the block.
 func New(o Options) *Block {
-	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	log := telemetry.Scope(o.Log, "dapr.runtime.jobs")
 	b := &Block{
 		o: o, log: log, window: o.Load.NewWindow(), metrics: newMetrics(o.Metrics, o.Namespace), warnWaiting: rate.Sometimes{Interval: time.Minute},

@@ -88,10 +88,6 @@ type Options struct {
 	Kept *testapi.KeptApp
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// Test is used if Hooks is nil.
-	//
-	// Deprecated: The sidecar sets Hooks.
-	Test *testapi.Mode
 	// Symptoms gets what fails. It may be nil.
 	Symptoms *diagnostics.Recorder
 }
@@ -137,7 +133,6 @@ var (
 
 // New returns a Block without brokers. Components opens them.
 func New(o Options) *Block {
-	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	if o.SetReady == nil {
 		o.SetReady = func(string) {}
 	}

@@ -83,7 +83,6 @@ var (
 
 // New returns a Block without stores. Components opens them.
 func New(o Options) *Block {
-	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	b := &Block{
 		rules:     o.Rules,
 		hooks:     o.Hooks,

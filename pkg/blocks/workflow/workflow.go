@@ -34,7 +34,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/unmatched"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource/nearmiss"
@@ -96,10 +95,6 @@ type Options struct {
 	Metrics *telemetry.Metrics
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// Test is used if Hooks is nil.
-	//
-	// Deprecated: the sidecar sets Hooks.
-	Test *testapi.Mode
 	// Symptoms gets what fails. It may be nil.
 	Symptoms *diagnostics.Recorder
 }
@@ -163,7 +158,7 @@ var (
 
 // New returns a Block. End it with Leave and Stop.
 func New(o Options) *Block {
-	o.MaxBodySize, o.Hooks = cmp.Or(o.MaxBodySize, defaults.MaxBodySize), testhooks.Or(o.Hooks, o.Test)
+	o.MaxBodySize = cmp.Or(o.MaxBodySize, defaults.MaxBodySize)
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -23,7 +24,7 @@ func saved(tb testing.TB, version string) []byte {
 	ref, err := image.Reference("registry.example.com", false)
 	require.NoError(tb, err)
 	var b bytes.Buffer
-	require.NoError(tb, image.Save(&b, ref, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: img})))
+	require.NoError(tb, image.Save(&b, []name.Tag{ref}, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: img}), ""))
 	return b.Bytes()
 }
 

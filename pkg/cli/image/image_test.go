@@ -148,8 +148,8 @@ func TestTheSameProgramsMakeTheSameImage(t *testing.T) {
 	ref, err := Reference("example.com/team", false)
 	require.NoError(t, err)
 	var first, second bytes.Buffer
-	require.NoError(t, Save(&first, ref, buildIn(t, dir)))
-	require.NoError(t, Save(&second, ref, buildIn(t, dir)))
+	require.NoError(t, Save(&first, []name.Tag{ref}, buildIn(t, dir), ""))
+	require.NoError(t, Save(&second, []name.Tag{ref}, buildIn(t, dir), ""))
 	require.True(t, bytes.Equal(first.Bytes(), second.Bytes()))
 }
 
@@ -218,7 +218,7 @@ func TestArchiveWorksWithDockerAndContainerd(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dapr.tar")
 	f, err := os.Create(file)
 	require.NoError(t, err)
-	require.NoError(t, Save(f, ref, index))
+	require.NoError(t, Save(f, []name.Tag{ref}, index, ""))
 	require.NoError(t, f.Close())
 
 	// As Docker's older releases read it.

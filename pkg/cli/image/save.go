@@ -12,19 +12,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// Save writes the image as an archive for container engines: an OCI layout, plus the
-// manifest.json that old Docker releases need.
-func Save(w io.Writer, ref name.Tag, index v1.ImageIndex) error { return SavePinned(w, ref, index, "") }
-
-// SavePinned is like Save, and gives the image the second name REPOSITORY@digest, unless digest is
-// empty. containerd finds an imported image only by its names, and pods ask for the image of a
-// release by its digest. index may have only some of that image's platforms.
-func SavePinned(w io.Writer, ref name.Tag, index v1.ImageIndex, digest string) error {
-	return SaveTagged(w, []name.Tag{ref}, index, digest)
-}
-
-// SaveTagged is like SavePinned, for one or more tags of a repository.
-func SaveTagged(w io.Writer, refs []name.Tag, index v1.ImageIndex, digest string) error {
+// Save writes the image, with one or more tags of a repository, as an archive for container engines: an OCI layout, plus
+// the manifest.json that old Docker releases need. The image also gets the name REPOSITORY@digest, unless digest is
+// empty. containerd finds an imported image only by its names, and pods ask for the image of a release by its digest.
+// index may have only some of that image's platforms.
+func Save(w io.Writer, refs []name.Tag, index v1.ImageIndex, digest string) error {
 	a := archive{tar: tar.NewWriter(w), written: make(map[v1.Hash]bool), pinned: digest}
 	manifest, err := index.IndexManifest()
 	if err != nil {

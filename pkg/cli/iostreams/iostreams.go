@@ -21,14 +21,14 @@ type IOStreams struct {
 	inTTY     bool
 	outTTY    bool
 	errTTY    bool
-	// outEscapes and errEscapes tell that a Windows console supports colours.
+	// outEscapes tells that a Windows console supports colours.
 	outEscapes bool
-	errEscapes bool
 }
 
 // System returns the streams of a process. lookupEnv reads its environment. On Windows
 // it enables colours in the console, if the console supports them.
 func System(in, out, errOut *os.File, lookupEnv func(string) (string, bool)) *IOStreams {
+	enableEscapes(errOut)
 	return &IOStreams{
 		In:        in,
 		Out:       out,
@@ -40,7 +40,6 @@ func System(in, out, errOut *os.File, lookupEnv func(string) (string, bool)) *IO
 		errTTY:    isTerminal(errOut),
 
 		outEscapes: enableEscapes(out),
-		errEscapes: enableEscapes(errOut),
 	}
 }
 
@@ -59,9 +58,6 @@ func (s *IOStreams) IsStderrTTY() bool { return s.errTTY }
 
 // ColorEnabled reports whether Out supports colours.
 func (s *IOStreams) ColorEnabled() bool { return s.outTTY && s.wantsColor(s.outEscapes) }
-
-// ErrColorEnabled reports whether ErrOut supports colours.
-func (s *IOStreams) ErrColorEnabled() bool { return s.errTTY && s.wantsColor(s.errEscapes) }
 
 // CanAnimate reports whether Out can show a spinner.
 func (s *IOStreams) CanAnimate() bool { return s.outTTY && s.env("TERM") != "dumb" }

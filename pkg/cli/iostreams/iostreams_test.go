@@ -30,10 +30,9 @@ func TestColorDecision(t *testing.T) {
 			s, _, _, _ := Test()
 			s.SetTTY(false, tt.tty, tt.tty)
 			s.SetGOOS(tt.goos)
-			s.outEscapes, s.errEscapes = tt.vt, tt.vt
+			s.outEscapes = tt.vt
 			s.SetLookupEnv(func(k string) (string, bool) { v, ok := tt.env[k]; return v, ok })
 			require.Equal(t, tt.want, s.ColorEnabled())
-			require.Equal(t, tt.want, s.ErrColorEnabled())
 		})
 	}
 }

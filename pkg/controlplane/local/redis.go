@@ -21,7 +21,7 @@ func startRedis(file string, port int, log *slog.Logger, o embeddedredis.Options
 	if err != nil {
 		return nil, err
 	}
-	server, err := embeddedredis.StartWith(l, file, log, o)
+	server, err := embeddedredis.Start(l, file, log, o)
 	if err != nil {
 		return nil, err
 	}

@@ -126,7 +126,7 @@ func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status, p
 	if !isValid {
 		return
 	}
-	status.PlanSeries(p, testapi.Series{
+	status.Plan(p, testapi.Series{
 		Name: job.describe, First: job.due.time(), Postpone: postpone,
 		Next:  func(previous time.Time, done uint32) (time.Time, bool) { return plan.Next(previous, job.count+done) },
 		After: func(t time.Time) (time.Time, bool) { return plan.NextAfter(job.planned.time(), t, job.count) },

@@ -32,6 +32,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 const patience = time.Minute
@@ -323,7 +324,7 @@ func TestRenewalAndRotationUnderLoad(t *testing.T) {
 	callUntil("calls work", func() bool { return true })
 
 	bundle := authority.Bundle{Anchors: before, Issuer: read(t, dir, authority.IssuerKey), Key: read(t, dir, authority.SecretKey)}
-	next, err := authority.Rotate(bundle, authority.Options{ID: self, Now: time.Now()})
+	next, err := rotation.Rotate(bundle, authority.Options{ID: self, Now: time.Now()})
 	require.NoError(t, err)
 	use(next)
 	require.Len(t, caller.Anchors().Certificates(), 2, "it has learned the new root")
@@ -332,7 +333,7 @@ func TestRenewalAndRotationUnderLoad(t *testing.T) {
 	})
 
 	// All certificates lead to the new root, so the old one can be removed.
-	last, err := authority.Prune(next, time.Now())
+	last, err := rotation.Prune(next, time.Now())
 	require.NoError(t, err)
 	use(last)
 	callUntil("the old root is gone", func() bool { return len(caller.Anchors().Certificates()) == 1 })

@@ -11,11 +11,6 @@ func Begins(e *protos.HistoryEvent) bool {
 	return kind != dedup.KindNone
 }
 
-// Suspension returns the ExecutionSuspended that is in force after some lists of events, or nil.
-func Suspension(lists ...[]*protos.HistoryEvent) (suspension *protos.HistoryEvent) {
-	return ProgressOf(lists...).Suspension
-}
-
 // OpenStepsOf returns the events that have begun a step without a result, in their order. The timer of a wait for an event
 // also ends with that event, although it may still fire. If several wait for the same name, the oldest gets it.
 func OpenStepsOf(events []*protos.HistoryEvent) []*protos.HistoryEvent {

@@ -18,8 +18,8 @@ type Series struct {
 	Postpone func(to time.Time)
 }
 
-// PlanSeries notes when a series is due, counts its firings up to p.Until, and skips them if the probe says so.
-func (s *Status) PlanSeries(p Probe, series Series) {
+// Plan notes when a series is due, counts its firings up to p.Until, and skips them if the probe says so.
+func (s *Status) Plan(p Probe, series Series) {
 	s.Due(series.First)
 	if p.Until.IsZero() || s.BusiestFirings > MaxFirings || s.Firings > 10*MaxFirings {
 		return

@@ -32,7 +32,7 @@ func TestSkipFindsTheLastFiring(t *testing.T) {
 		require.NoError(t, err)
 		var s testapi.Status
 		got := ""
-		s.PlanSeries(testapi.Probe{Until: until, SkipAbove: 1000, Skip: true}, testapi.Series{
+		s.Plan(testapi.Probe{Until: until, SkipAbove: 1000, Skip: true}, testapi.Series{
 			Name: func() string { return "it" }, First: plan.First, Next: plan.Next,
 			After:    func(at time.Time) (time.Time, bool) { return plan.NextAfter(plan.First, at, 0) },
 			Postpone: func(to time.Time) { got = to.Format("01-02 15:04:05") },

@@ -134,9 +134,3 @@ func (s *Status) TimerDue(t time.Time) {
 		s.NextTimer = t
 	}
 }
-
-// Plan notes something that is due at first, and counts its firings up to p.Until. next returns the firing after
-// another when done of them are over, or false. name is called only if it is needed.
-func (s *Status) Plan(p Probe, name func() string, first time.Time, next func(previous time.Time, done uint32) (time.Time, bool)) {
-	s.PlanSeries(p, Series{Name: name, First: first, Next: next})
-}

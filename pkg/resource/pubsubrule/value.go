@@ -6,9 +6,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
 
-// Event gives the fields of a CloudEvent.
-type Event = celexpr.Document
-
 // Value is a compiled expression for an id or an input.
 type Value = celexpr.Value
 

@@ -45,13 +45,6 @@ func (l *Load) Memory() *memory.Pool {
 // Share returns how many bytes one kind of work may keep in memory.
 func (l *Load) Share(s memory.Share) int64 { return s.Of(l.Memory().Limit()) }
 
-// Budget returns the memory limit divided by divisor, or fallback without a limit.
-//
-// Deprecated: use Share, whose sum is checked.
-func (l *Load) Budget(divisor, fallback int64) int64 {
-	return cmp.Or(l.Memory().Limit()/divisor, fallback)
-}
-
 // Queue returns the queue of a component. A component keeps its queue when it is opened again, because the old and the
 // new driver usually call the same server.
 func (l *Load) Queue(component string) *Queue {

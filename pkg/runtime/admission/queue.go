@@ -82,8 +82,6 @@ type Call struct {
 	Timeout time.Duration
 	// Patience is how long a request may wait, if that is longer than Timeout.
 	Patience time.Duration
-	// Deprecated: Deadline has no effect. Give the context a deadline.
-	Deadline time.Time
 }
 
 // Slot is the permission for one call to be in flight. Its holder calls Release or Discard once.

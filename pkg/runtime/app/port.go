@@ -77,11 +77,6 @@ func (c *Channel) WaitListening(ctx context.Context) error {
 	return nil
 }
 
-// StartedAfterSidecar returns false, which means that the app may be older than its sidecar.
-//
-// Deprecated: A closed port does not show that the app has restarted, because the port may be that of a proxy.
-func (*Channel) StartedAfterSidecar() bool { return false }
-
 // Refuses probes the app's port, and reports whether nothing listens on it. An app that is only slow to accept does not count.
 func (c *Channel) Refuses(ctx context.Context) bool { return isAway(c.probePort(ctx)) }
 

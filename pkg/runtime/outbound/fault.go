@@ -5,17 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
-
-// Faults is Inject for a test mode, which may be nil.
-//
-// Deprecated: The blocks use Inject.
-func Faults(test *testapi.Mode, at testapi.Site) func(context.Context) error {
-	return Inject(testhooks.Of(test), at)
-}
 
 // Inject returns the Target.Fault for a site, which is nil outside "dapr test". Policies see the error of an app as
 // a response with its status.
@@ -37,7 +29,7 @@ func hooksOf(rules *resiliency.Rules) testhooks.Hooks {
 	if rules == nil {
 		return nil
 	}
-	return testhooks.Or(rules.Hooks, rules.Test) //nolint:staticcheck // released programs set it
+	return rules.Hooks
 }
 
 // afterFault returns a function that calls f only if fault has succeeded.

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/idleconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -85,7 +87,7 @@ func TestASidecarWithoutActorsNeverCallsItsAppForOne(t *testing.T) {
 	require.Equal(t, codes.Unimplemented, status.Code(err))
 
 	// It has taken over the address of one with actors.
-	d := direct.NewClient(to.Address, "", insecure.NewCredentials(), 100<<10)
+	d := direct.NewClient(replicas.New(to.Address, net.DefaultResolver.LookupHost), to.Address, "", insecure.NewCredentials(), 100<<10)
 	defer d.Close()
 	d.EnableActors()
 	resp, _, _ := d.CallActor(t.Context(), actor, request(t, "PUT", nil, 0))

@@ -89,7 +89,7 @@ func NewClient(o ClientOptions) *Client {
 			options = append(options, grpc.WithPerRPCCredentials(secret(t.Secret)))
 		}
 		shared, err := grpc.NewClient(t.Address, append(options, set.DialOptions(o.Dial)...)...)
-		return &conn{ClientConn: shared, replicas: set, direct: direct.NewClientOf(set, t.Address, t.Secret, creds, o.MaxBodySize+wire.HeaderRoom)}, err
+		return &conn{ClientConn: shared, replicas: set, direct: direct.NewClient(set, t.Address, t.Secret, creds, o.MaxBodySize+wire.HeaderRoom)}, err
 	}}}
 }
 

@@ -64,16 +64,6 @@ func (c *Client) HostedTypes() (types []string, known bool) {
 	return slices.Compact(types), v.valid() == nil
 }
 
-// OnGain calls gained whenever this sidecar may have got actors of a type: after it has joined the hosts, and after
-// another one has left. Changes during a call are merged. It does not connect, and returns when ctx ends.
-func (c *Client) OnGain(ctx context.Context, actorType string, gained func()) {
-	c.OnHostChange(ctx, actorType, func(change HostChange) {
-		if change.Gained() {
-			gained()
-		}
-	})
-}
-
 // HostChange describes a change among the hosts of a type, of which this sidecar is one.
 type HostChange struct {
 	// Joined says that this sidecar has become a host. Otherwise, OthersJoined or OthersLeft is set.
@@ -85,7 +75,8 @@ type HostChange struct {
 // Gained reports whether this sidecar may have got actors.
 func (c HostChange) Gained() bool { return c.Joined || c.OthersLeft }
 
-// OnHostChange calls changed for each change of a type's hosts, and otherwise works as OnGain does.
+// OnHostChange calls changed for each change of a type's hosts. Changes during a call are merged. It does not connect,
+// and returns when ctx ends.
 func (c *Client) OnHostChange(ctx context.Context, actorType string, changed func(HostChange)) {
 	var known []string // the hosts while this sidecar is one of them
 	var change HostChange

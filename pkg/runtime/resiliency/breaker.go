@@ -81,7 +81,7 @@ func (r *Rules) newBreaker(m *breakerMetrics, name string, trip func(gobreaker.C
 	m.add(b)
 	b.TwoStepCircuitBreaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Name: key.settings.name + "-" + name, MaxRequests: key.settings.maxRequests,
-		Interval: key.settings.interval, Timeout: b.followTestClock(r.hooks(), key.settings.timeout), ReadyToTrip: trip,
+		Interval: key.settings.interval, Timeout: b.followTestClock(r.Hooks, key.settings.timeout), ReadyToTrip: trip,
 		IsExcluded: isExcluded,
 		OnStateChange: func(name string, from, to gobreaker.State) {
 			r.log.Info(fmt.Sprintf("Circuit breaker %q changed state from %s to %s", name, from, to))

@@ -29,7 +29,7 @@ func (r *Rules) ForMethod(app, method string) *Policies {
 	}
 	own := *p
 	own.Breaker = p.Breaker.methods.of(strings.TrimPrefix(method, "/"))
-	if p.Retry != nil && r.hooks() != nil {
+	if p.Retry != nil && r.Hooks != nil {
 		retry := *p.Retry
 		retry.Wait = quick(p.matching.Wait, p.Breaker, own.Breaker)
 		own.Retry = &retry

@@ -94,8 +94,3 @@ func (p *Policy) Forbids(err error) bool { return p != nil && !p.allows(0, err) 
 func (p *Policy) allows(retries int, err error) bool {
 	return (p.MaxRetries < 0 || retries < p.MaxRetries) && (p.Retryable == nil || p.Retryable(err))
 }
-
-// Sleep waits for the time, and reports whether it has passed before ctx has ended.
-//
-// Deprecated: Use backoff.Sleep.
-func Sleep(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx, d) }

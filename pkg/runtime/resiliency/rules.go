@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
@@ -29,10 +28,6 @@ type Rules struct {
 	// Hooks is nil outside "dapr test". A test run shortens the pauses of declared retries, and injects faults into the
 	// calls of components. Set it before the rules are used.
 	Hooks testhooks.Hooks
-	// Test is used if Hooks is nil.
-	//
-	// Deprecated: The sidecar sets Hooks.
-	Test *testapi.Mode
 	// Identity is attached to the context of each call of a component. It is nil if the sidecar has no certificate.
 	// Set it before the rules are used.
 	Identity *svid.Source
@@ -255,7 +250,7 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 		p.Recovery = &Recovery{log: r.log, target: t.operation()}
 		retry := *p.Retry
 		retry.OnRetry = p.Recovery.retry
-		if r.hooks() != nil {
+		if r.Hooks != nil {
 			retry.Wait = quick(retry.Wait, p.Breaker)
 		}
 		p.Retry = &retry

@@ -3,23 +3,10 @@ package resiliency
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 var _ testhooks.Drainer = (*Rules)(nil)
-
-// TestMode returns Test, or nil for nil Rules.
-//
-// Deprecated: A block gets Hooks in its options.
-func (r *Rules) TestMode() *testapi.Mode {
-	if r == nil {
-		return nil
-	}
-	return r.Test
-}
-
-func (r *Rules) hooks() testhooks.Hooks { return testhooks.Or(r.Hooks, r.Test) }
 
 // InRealTime returns the policies with the declared pauses between retries, which "dapr test" otherwise shortens. p may
 // be nil.

@@ -56,14 +56,6 @@ func Of(mode *testapi.Mode) Hooks {
 	return mode
 }
 
-// Or returns hooks, or else those of a deprecated option that has a test mode. A constructor calls it once.
-func Or(hooks Hooks, deprecated *testapi.Mode) Hooks {
-	if hooks != nil {
-		return hooks
-	}
-	return Of(deprecated)
-}
-
 // Now returns the virtual time, or the real time if hooks is nil.
 func Now(hooks Hooks) time.Time {
 	if hooks == nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// Adopt replaces the bundle old by given. Like Rotate it keeps the old roots,
-// and cross-signs the new root if the old issuer may do so.
+// Adopt replaces the bundle old by given, and keeps the old roots; see KeepRoots. If the old issuer may do so, it
+// cross-signs the new root, so that processes that only know an old root trust the new issuer, also after several
+// rotations in a row.
 func Adopt(old, given Bundle, o Options) (Bundle, error) {
 	a, err := Parse(old, o.Now)
 	if err != nil {

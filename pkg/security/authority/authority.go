@@ -11,7 +11,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"errors"
 	"fmt"
 	"math/big"
 	"net/url"
@@ -93,32 +92,6 @@ func New(o Options) (Bundle, error) {
 		return Bundle{}, err
 	}
 	return encode([]*x509.Certificate{root}, []*x509.Certificate{issuer}, key)
-}
-
-// Rotate creates a new root and a new issuer, and keeps the old roots; see KeepRoots. The
-// old issuer cross-signs the new root, so that processes that only know an old root trust the new
-// issuer, also after several rotations in a row. When no process and no signed history needs the
-// old roots, use Prune.
-func Rotate(old Bundle, o Options) (Bundle, error) {
-	next, err := New(o)
-	if err != nil {
-		return Bundle{}, err
-	}
-	return Adopt(old, next, o)
-}
-
-// Prune removes the roots and intermediates that the issuer does not need.
-func Prune(b Bundle, now time.Time) (Bundle, error) {
-	a, err := Parse(b, now)
-	if err != nil {
-		return Bundle{}, err
-	}
-	for _, root := range a.anchors {
-		if a.chain[0].CheckSignatureFrom(root) == nil {
-			return encode([]*x509.Certificate{root}, a.chain[:1], a.key)
-		}
-	}
-	return Bundle{}, errors.New("no root has signed the issuer directly: remove the old roots by hand")
 }
 
 func generate(o Options) (root, issuer *x509.Certificate, key crypto.Signer, err error) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 var (
@@ -82,7 +83,7 @@ func TestGivenRootKey(t *testing.T) {
 	o.RootKey = key
 	first, err := authority.New(o)
 	require.NoError(t, err)
-	second, err := authority.Rotate(first, o)
+	second, err := rotation.Rotate(first, o)
 	require.NoError(t, err)
 	for _, b := range []authority.Bundle{first, second} {
 		a := parse(t, b)
@@ -104,7 +105,7 @@ func TestRotateAndOldRoots(t *testing.T) {
 	require.NoError(t, err)
 	before := leaf(t, parse(t, old))
 
-	rotated, err := authority.Rotate(old, options)
+	rotated, err := rotation.Rotate(old, options)
 	require.NoError(t, err)
 	during := leaf(t, parse(t, rotated))
 	require.NoError(t, trusts(old.Anchors, during), "new certificates, old anchors")
@@ -112,7 +113,7 @@ func TestRotateAndOldRoots(t *testing.T) {
 	require.NoError(t, trusts(rotated.Anchors, during))
 	require.Len(t, parse(t, rotated).Anchors(), 2)
 
-	pruned, err := authority.Prune(rotated, now)
+	pruned, err := rotation.Prune(rotated, now)
 	require.NoError(t, err)
 	after := leaf(t, parse(t, pruned))
 	require.Len(t, after, 2)
@@ -121,14 +122,14 @@ func TestRotateAndOldRoots(t *testing.T) {
 	require.NoError(t, trusts(rotated.Anchors, after))
 	require.Error(t, trusts(pruned.Anchors, before), "the old root is gone")
 
-	again, err := authority.Rotate(rotated, options)
+	again, err := rotation.Rotate(rotated, options)
 	require.NoError(t, err)
 	require.NoError(t, trusts(rotated.Anchors, leaf(t, parse(t, again))), "a second rotation without pruning")
 	require.NoError(t, trusts(old.Anchors, leaf(t, parse(t, again))), "two rotations in a row, and the oldest anchors")
 	require.NoError(t, trusts(again.Anchors, before), "the oldest certificates, and the newest anchors")
 
 	for range 10 {
-		again, err = authority.Rotate(again, options)
+		again, err = rotation.Rotate(again, options)
 		require.NoError(t, err)
 	}
 	require.Len(t, parse(t, again).Anchors(), 13)
@@ -141,11 +142,11 @@ func TestRotateKeepsExpiredRoots(t *testing.T) {
 	short.Lifetime = time.Hour
 	old, err := authority.New(short)
 	require.NoError(t, err)
-	rotated, err := authority.Rotate(old, options)
+	rotated, err := rotation.Rotate(old, options)
 	require.NoError(t, err)
 	later := options
 	later.Now = now.Add(2 * time.Hour)
-	again, err := authority.Rotate(rotated, later)
+	again, err := rotation.Rotate(rotated, later)
 	require.NoError(t, err)
 	a, err := authority.Parse(again, later.Now)
 	require.NoError(t, err)
@@ -195,7 +196,7 @@ func TestBundlesOfOldReleases(t *testing.T) {
 	b := ecdsaBundle(t)
 	require.NoError(t, trusts(b.Anchors, leaf(t, parse(t, b))))
 
-	rotated, err := authority.Rotate(b, options)
+	rotated, err := rotation.Rotate(b, options)
 	require.NoError(t, err)
 	chain := leaf(t, parse(t, rotated))
 	require.Len(t, chain, 2, "such an issuer cannot vouch for the next")

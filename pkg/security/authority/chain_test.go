@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 func rotate(t *testing.T, b authority.Bundle) authority.Bundle {
 	t.Helper()
-	next, err := authority.Rotate(b, options)
+	next, err := rotation.Rotate(b, options)
 	require.NoError(t, err)
 	return next
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 // ed25519Bundle returns a bundle like those of Dapr 1.18 and of the release de52dc09.
@@ -47,7 +48,7 @@ func TestAnEd25519AuthorityKeepsWorking(t *testing.T) {
 	require.Equal(t, x509.PureEd25519, before[0].SignatureAlgorithm)
 	require.NoError(t, trusts(old.Anchors, before))
 
-	rotated, err := authority.Rotate(old, options)
+	rotated, err := rotation.Rotate(old, options)
 	require.NoError(t, err)
 	after := leaf(t, parse(t, rotated))
 	require.Equal(t, x509.ECDSAWithSHA256, after[0].SignatureAlgorithm)

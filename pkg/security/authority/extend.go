@@ -20,7 +20,7 @@ import (
 // ExpiresSoon is the remaining lifetime at which users are warned of an authority's expiry.
 const ExpiresSoon = 30 * 24 * time.Hour
 
-// Generated reports whether New or Rotate has created the issuer and its root, without Options.RootKey. It reads the
+// Generated reports whether New has created the issuer and its root, without Options.RootKey. It reads the
 // issuer's names, which are the same in all releases, and survive an export.
 func (b Bundle) Generated() bool {
 	issuer, err := b.issuer()

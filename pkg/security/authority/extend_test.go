@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 func generated(t *testing.T, o authority.Options) authority.Bundle {
@@ -54,7 +55,7 @@ func TestExtendManyTimes(t *testing.T) {
 	require.Len(t, signed[at], 2)
 
 	restored := extend(t, first, at)
-	rotated, err := authority.Rotate(b, authority.Options{ID: sentry, Now: at})
+	rotated, err := rotation.Rotate(b, authority.Options{ID: sentry, Now: at})
 	require.NoError(t, err)
 	require.NoError(t, trustsAt(b.Anchors, leafAt(t, rotated, at), at))
 	for then, chain := range signed {

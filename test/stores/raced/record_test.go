@@ -87,7 +87,7 @@ func embeddedRedis(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	server, err := embeddedredis.Start(l, filepath.Join(t.TempDir(), "journal"), embeddedredis.Limits{}, telemetry.Discard())
+	server, err := embeddedredis.Start(l, filepath.Join(t.TempDir(), "journal"), telemetry.Discard(), embeddedredis.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close()) })
 	return l.Addr().String()

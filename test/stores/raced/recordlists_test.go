@@ -61,10 +61,15 @@ func allPages(t *testing.T, records *record.Store, q record.Query) (pages []stri
 	}
 }
 
+func anyInstance(string) bool { return true }
+
 // due describes the instances that work, and those that expire.
 func due(t *testing.T, records *record.Store) (found []string) {
 	t.Helper()
-	require.NoError(t, records.Working(t.Context(), func(id string) { found = append(found, id) }))
+	require.NoError(t, records.Agenda().Walk(t.Context(), record.ListWorking, anyInstance, func(in record.Summary) bool {
+		found = append(found, in.ID)
+		return true
+	}))
 	require.NoError(t, records.Expiring(t.Context(), func(id string, expires time.Time) bool {
 		found = append(found, id+" "+expires.Format(time.RFC3339Nano))
 		return true

@@ -65,7 +65,7 @@ func testDroppedIndex(t *testing.T, db *sql.DB, openStore func() *state.Block) {
 	create(running)
 
 	drop("")
-	_ = running.Working(ctx, func(string) {}) // so does a read
+	_ = running.Agenda().Walk(ctx, record.ListWorking, anyInstance, func(record.Summary) bool { return true }) // so does a read
 	require.Len(t, due(t, running), 2*n)
 }
 

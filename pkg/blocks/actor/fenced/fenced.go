@@ -58,12 +58,9 @@ func New(b Backend) *Store {
 	return s
 }
 
-// NewAt returns a Store for the actors of an app that can outlive its sidecar. The app's next sidecar has the same
-// address, and finds the instances that have missed the writes of another host: see State.Check.
-func NewAt(b Backend, address string) *Store { return NewFor(b, address, "") }
-
-// NewFor is NewAt for an app whose next sidecar may have another address. replica is a text that all sidecars of this
-// app process have, and those of no other replica. If it is empty, the address counts.
+// NewFor returns a Store for the actors of an app that can outlive its sidecar. The app's next sidecar finds the instances
+// that have missed the writes of another host: see State.Check. replica is a text that all sidecars of this app process
+// have, and those of no other replica. If it is empty, the address counts.
 func NewFor(b Backend, address, replica string) *Store {
 	self := sidecar{Address: address, Run: newRun()}
 	if replica != "" {

@@ -12,7 +12,7 @@ import (
 // warm returns the Store of a sidecar at the address "pod", after the first activation, which it checks in any case.
 func warm(t *testing.T, b *block.Block) *fenced.Store {
 	t.Helper()
-	s := fenced.NewAt(b, "pod")
+	s := fenced.NewFor(b, "pod", "")
 	require.True(t, s.NeedsCheck())
 	require.NoError(t, s.Activate("other", "1", placed).Check(t.Context()))
 	return s
@@ -31,7 +31,7 @@ func TestOnlyAReplicaThatHasLeftAnOwnerKeyChecksItsActivations(t *testing.T) {
 		"abandoned":   {end: func(_ *testing.T, _ *block.Block, s *fenced.State) { s.Abandon() }, now: true, later: true},
 		"taken over before its release": {later: true, end: func(t *testing.T, b *block.Block, s *fenced.State) {
 			t.Helper()
-			require.NoError(t, set(t, fenced.NewAt(b, "another").Activate("cart", "1", placed), "2"))
+			require.NoError(t, set(t, fenced.NewFor(b, "another", "").Activate("cart", "1", placed), "2"))
 			require.NoError(t, s.Release(t.Context()))
 		}},
 	} {
@@ -52,7 +52,7 @@ func TestOnlyAReplicaThatHasLeftAnOwnerKeyChecksItsActivations(t *testing.T) {
 func TestAMarkerStaysThroughGracefulRestarts(t *testing.T) {
 	b := shared(t)
 	require.NoError(t, set(t, warm(t, b).Activate("cart", "1", placed), "1"))
-	next := fenced.NewAt(b, "pod")
+	next := fenced.NewFor(b, "pod", "")
 	s := next.Activate("cart", "2", placed)
 	require.NoError(t, set(t, s, "1"))
 	require.NoError(t, s.Release(t.Context()))
@@ -62,7 +62,7 @@ func TestAMarkerStaysThroughGracefulRestarts(t *testing.T) {
 
 func TestAStoreWithoutAMarkerChecksOnlyAfterALoss(t *testing.T) {
 	b := shared(t)
-	store := fenced.NewAt(b, "pod")
+	store := fenced.NewFor(b, "pod", "")
 	store.SkipMarker()
 	s := store.Activate("cart", "1", placed)
 	require.NoError(t, set(t, s, "1"))
@@ -93,11 +93,11 @@ func TestAClaimFindsTheListingOfASidecarThatWroteNoMarker(t *testing.T) {
 
 func TestAClaimNoticesAWriteSinceItsCheck(t *testing.T) {
 	b := shared(t)
-	require.NoError(t, set(t, fenced.NewAt(b, "pod").Activate("cart", "1", placed), "1"))
-	s := fenced.NewAt(b, "pod").Activate("cart", "1", placed)
+	require.NoError(t, set(t, fenced.NewFor(b, "pod", "").Activate("cart", "1", placed), "1"))
+	s := fenced.NewFor(b, "pod", "").Activate("cart", "1", placed)
 	require.NoError(t, s.Check(t.Context()))
 	require.Equal(t, fenced.Fresh, s.Freshness())
-	require.NoError(t, set(t, fenced.NewAt(b, "paused").Activate("cart", "1", placed), "2"))
+	require.NoError(t, set(t, fenced.NewFor(b, "paused", "").Activate("cart", "1", placed), "2"))
 	_, err := s.Get(t.Context(), "n")
 	require.NoError(t, err)
 	require.ErrorIs(t, set(t, s, "3"), fenced.ErrLost)

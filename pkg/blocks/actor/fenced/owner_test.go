@@ -68,9 +68,9 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 	moved := func(t *testing.T) (b *block.Block, first *fenced.Store) {
 		t.Helper()
 		b = shared(t)
-		first = fenced.NewAt(b, "first")
+		first = fenced.NewFor(b, "first", "")
 		require.NoError(t, set(t, first.Activate("cart", "1", placed), "1"))
-		second := fenced.NewAt(b, "second").Activate("cart", "1", placed)
+		second := fenced.NewFor(b, "second", "").Activate("cart", "1", placed)
 		require.NoError(t, set(t, second, "2"))
 		require.NoError(t, second.Release(t.Context()))
 		return b, first
@@ -83,7 +83,7 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 	}
 	t.Run("its old instance cannot write, and the next one can", func(t *testing.T) {
 		b, _ := moved(t)
-		restarted := fenced.NewAt(b, "first")
+		restarted := fenced.NewFor(b, "first", "")
 		old := restarted.Activate("cart", "1", placed)
 		_, err := old.Get(t.Context(), "other")
 		require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 	})
 	t.Run("an instance that reads first can write", func(t *testing.T) {
 		b, _ := moved(t)
-		s := fenced.NewAt(b, "first").Activate("cart", "1", placed)
+		s := fenced.NewFor(b, "first", "").Activate("cart", "1", placed)
 		_, err := s.Get(t.Context(), "n")
 		require.NoError(t, err)
 		require.NoError(t, set(t, s, "3"))
@@ -104,7 +104,7 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 	})
 	t.Run("an app that has been reset can write", func(t *testing.T) {
 		b, _ := moved(t)
-		restarted := fenced.NewAt(b, "first")
+		restarted := fenced.NewFor(b, "first", "")
 		s := restarted.Activate("cart", "1", placed)
 		s.Reset()
 		require.NoError(t, set(t, s, "3"))
@@ -121,7 +121,7 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 	t.Run("without another host, the instance has missed nothing", func(t *testing.T) {
 		b := shared(t)
 		for range 2 {
-			require.NoError(t, set(t, fenced.NewAt(b, "first").Activate("cart", "1", placed), "1"))
+			require.NoError(t, set(t, fenced.NewFor(b, "first", "").Activate("cart", "1", placed), "1"))
 		}
 	})
 }

@@ -201,7 +201,6 @@ type actorType struct {
 
 // New returns a Host without types. End it with Close.
 func New(o Options) *Host {
-	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	o.Namespace = cmp.Or(o.Namespace, "default")
 	o.MaxActive, o.MaxWaiting = cmp.Or(o.MaxActive, maxActive), cmp.Or(o.MaxWaiting, maxWaiting)
 	if o.Peers.MaxBodySize <= 0 {

@@ -137,15 +137,10 @@ func (p *Policies) rulesFor(caller string) *rules {
 	return p.current.Load()
 }
 
-// Workflow returns ErrDenied unless the app caller may do an operation, such as resource.WorkflowPurge,
-// with the workflow of that name. No grant applies that requires events.
-func (p *Policies) Workflow(caller, operation, name string) error {
-	return p.WorkflowAfter(caller, operation, name, nil)
-}
-
-// WorkflowAfter is Workflow for a call with a propagated history, which may be nil. It believes the history, so pass
-// only one whose signatures are verified.
-func (p *Policies) WorkflowAfter(caller, operation, name string, history *protos.PropagatedHistory) error {
+// Workflow returns ErrDenied unless the app caller may do an operation, such as resource.WorkflowPurge, with the workflow
+// of that name. history is the one that the call has propagated. If it is nil, no grant applies that requires events.
+// Workflow believes the history, so pass only one whose signatures are verified.
+func (p *Policies) Workflow(caller, operation, name string, history *protos.PropagatedHistory) error {
 	shows := evidence(history)
 	return p.decide(caller, "workflow", operation, name, func(rule resource.WorkflowAccessRule) bool {
 		return slices.ContainsFunc(rule.Workflows, func(g resource.WorkflowGrant) bool {
@@ -154,12 +149,8 @@ func (p *Policies) WorkflowAfter(caller, operation, name string, history *protos
 	})
 }
 
-// Activity returns ErrDenied unless the app caller may call the activity of that name. No grant applies that
-// requires events.
-func (p *Policies) Activity(caller, name string) error { return p.ActivityAfter(caller, name, nil) }
-
-// ActivityAfter is Activity for a call with a propagated history, as in WorkflowAfter.
-func (p *Policies) ActivityAfter(caller, name string, history *protos.PropagatedHistory) error {
+// Activity returns ErrDenied unless the app caller may call the activity of that name. history is as in Workflow.
+func (p *Policies) Activity(caller, name string, history *protos.PropagatedHistory) error {
 	shows := evidence(history)
 	return p.decide(caller, "activity", resource.WorkflowSchedule, name, func(rule resource.WorkflowAccessRule) bool {
 		return slices.ContainsFunc(rule.Activities, func(g resource.ActivityGrant) bool {

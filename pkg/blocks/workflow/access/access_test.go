@@ -41,7 +41,7 @@ func settings(t *testing.T, documents string) *resource.Settings {
 
 func TestDecisions(t *testing.T) {
 	p := access.New(access.Options{AppID: "shop", MTLS: true, Log: telemetry.Discard()})
-	require.NoError(t, p.Activity("stranger", "charge"), "without a policy")
+	require.NoError(t, p.Activity("stranger", "charge", nil), "without a policy")
 	require.NoError(t, p.Apply(t.Context(), settings(t, policies)))
 	for call, allowed := range map[string]bool{
 		"front schedule order-1": true, "ops get order-": true, "ops purge a/b": true, "ops purge ": true, "shop terminate order-1": true,
@@ -49,10 +49,10 @@ func TestDecisions(t *testing.T) {
 		"ops terminate order-1": false, "stranger get order-1": false, " get order-1": false, "ops  order-1": false,
 	} {
 		words := strings.Split(call, " ")
-		assert.Equal(t, allowed, p.Workflow(words[0], words[1], words[2]) == nil, call)
+		assert.Equal(t, allowed, p.Workflow(words[0], words[1], words[2], nil) == nil, call)
 	}
-	assert.NoError(t, p.Activity("front", "charge"))
-	assert.ErrorIs(t, p.Activity("ops", "order-1"), access.ErrDenied)
+	assert.NoError(t, p.Activity("front", "charge", nil))
+	assert.ErrorIs(t, p.Activity("ops", "order-1", nil), access.ErrDenied)
 	var about runtimev1.GetMetadataResponse
 	p.Describe(&about)
 	assert.Len(t, about.GetWorkflowAccessPolicies(), 2)
@@ -66,14 +66,14 @@ func TestAPolicyWithAMistakeAllowsNothing(t *testing.T) {
 	p := access.New(access.Options{AppID: "shop", MTLS: true, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	set := &resource.Settings{Mistakes: []*resource.Error{{Kind: resource.KindComponent, Name: "store"}}}
 	require.NoError(t, p.Apply(t.Context(), set))
-	require.NoError(t, p.Activity("front", "charge"))
+	require.NoError(t, p.Activity("front", "charge", nil))
 
 	set.Mistakes = append(set.Mistakes, &resource.Error{Kind: resource.KindWorkflowAccessPolicy, Name: "typo"})
 	for range 2 {
 		require.NoError(t, p.Apply(t.Context(), set))
 	}
-	require.ErrorIs(t, p.Activity("front", "charge"), access.ErrDenied)
-	require.NoError(t, p.Activity("shop", "charge"))
+	require.ErrorIs(t, p.Activity("front", "charge", nil), access.ErrDenied)
+	require.NoError(t, p.Activity("shop", "charge", nil))
 	require.Equal(t, 1, strings.Count(log.String(), "failed validation"))
 }
 
@@ -83,9 +83,9 @@ func TestUnprovenCallersMakeNoTimeSeries(t *testing.T) {
 	p := access.New(access.Options{AppID: "shop", Metrics: metrics, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	require.NoError(t, p.Apply(t.Context(), settings(t, policies)))
 	require.Contains(t, log.String(), "turn mTLS on")
-	require.NoError(t, p.Activity("front", "charge"))
-	require.Error(t, p.Activity("a", "charge"))
-	require.Error(t, p.Activity("b", "charge"))
+	require.NoError(t, p.Activity("front", "charge", nil))
+	require.Error(t, p.Activity("a", "charge", nil))
+	require.Error(t, p.Activity("b", "charge", nil))
 
 	page := httptest.NewRecorder()
 	metrics.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/", nil))

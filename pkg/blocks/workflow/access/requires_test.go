@@ -82,12 +82,12 @@ func TestRequires(t *testing.T) {
 		"shop: child 0 check, ended 0, event 0 ok":               false,
 		"vip: child 3 audit, task 4 audit, done 4; shop: done 3": false,
 	} {
-		assert.Equal(t, allowed, p.ActivityAfter("shop", "charge", historyOf(t, history)) == nil, history)
+		assert.Equal(t, allowed, p.Activity("shop", "charge", historyOf(t, history)) == nil, history)
 	}
-	require.ErrorIs(t, p.Activity("shop", "charge"), access.ErrDenied)
-	require.NoError(t, p.WorkflowAfter("shop", "schedule", "pay", historyOf(t, "shop: child 0 audit, task 1 check")))
-	require.ErrorIs(t, p.WorkflowAfter("shop", "schedule", "pay", historyOf(t, "shop: child 0 audit")), access.ErrDenied)
-	require.ErrorIs(t, p.Workflow("shop", "schedule", "pay"), access.ErrDenied)
+	require.ErrorIs(t, p.Activity("shop", "charge", nil), access.ErrDenied)
+	require.NoError(t, p.Workflow("shop", "schedule", "pay", historyOf(t, "shop: child 0 audit, task 1 check")))
+	require.ErrorIs(t, p.Workflow("shop", "schedule", "pay", historyOf(t, "shop: child 0 audit")), access.ErrDenied)
+	require.ErrorIs(t, p.Workflow("shop", "schedule", "pay", nil), access.ErrDenied)
 }
 
 func TestAMistakeInRequiresAllowsNothing(t *testing.T) {
@@ -104,6 +104,6 @@ func TestAMistakeInRequiresAllowsNothing(t *testing.T) {
 		warnings := resource.Select[*resource.WorkflowAccessPolicy](set.Resources)[0].Warnings
 		require.NotEmpty(t, warnings, grant)
 		assert.Contains(t, warnings[0].Error(), want)
-		assert.ErrorIs(t, p.WorkflowAfter("shop", "schedule", "pay", history), access.ErrDenied, grant)
+		assert.ErrorIs(t, p.Workflow("shop", "schedule", "pay", history), access.ErrDenied, grant)
 	}
 }

@@ -29,7 +29,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
@@ -164,11 +163,7 @@ type Options struct {
 	Clock clock.PassiveClock
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// Test is used if Hooks is nil.
-	//
-	// Deprecated: the sidecar sets Hooks.
-	Test *testapi.Mode
-	Log  *slog.Logger
+	Log   *slog.Logger
 }
 
 // Status describes an unfinished activity of an instance that this sidecar owns.

@@ -65,7 +65,6 @@ func New(o Options) *Runner {
 	if o.Ending == nil {
 		o.Ending = func() bool { return false }
 	}
-	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	transferBytes := o.Load.Share(memory.ActivityResults)
 	life, stop := context.WithCancel(context.Background())
 	env := &environment{o: o, life: life, transfers: budget.New(transferBytes, transferBytes/nameShares)}

@@ -15,7 +15,7 @@ import (
 // marks a permanent refusal.
 func (e *executor) admit(caller string, call *protos.ActivityInvocation) error {
 	history, err := e.o.Signer.Evidence(call.GetPropagatedHistory())
-	if err := e.o.Access.ActivityAfter(caller, call.GetHistoryEvent().GetTaskScheduled().GetName(), history); err != nil {
+	if err := e.o.Access.Activity(caller, call.GetHistoryEvent().GetTaskScheduled().GetName(), history); err != nil {
 		return err
 	}
 	if errors.Is(err, signing.ErrTampered) {

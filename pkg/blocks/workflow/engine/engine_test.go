@@ -151,7 +151,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		assert.Equal(t, codes.InvalidArgument, status.Code(env.create("await", "a||b")))
 		assert.Equal(t, codes.InvalidArgument, status.Code(env.engine().Deliver(t.Context(), "", "a", "", &protos.HistoryEvent{})))
 		assert.Equal(t, codes.NotFound, status.Code(env.raise("a", "go", 1)))
-		_, err := env.engine().WaitEnded(t.Context(), "a")
+		_, err := env.engine().Describe(t.Context(), &protos.GetInstanceRequest{InstanceId: "a"}, engine.OnceEnded)
 		assert.Equal(t, codes.NotFound, status.Code(err))
 		assert.Empty(t, env.rows)
 	})
@@ -211,7 +211,7 @@ func TestAWorkerThatHangsHoldsUpNeitherEventsNorTermination(t *testing.T) {
 func TestAParentHearsThatItsChildWasTerminated(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		require.NoError(t, env.create("parent", "p"))
-		_, err := env.engine().WaitStarted(t.Context(), "kid")
+		_, err := env.engine().Describe(t.Context(), &protos.GetInstanceRequest{InstanceId: "kid"}, engine.OnceStarted)
 		require.NoError(t, err)
 		require.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "kid"}))
 		assert.Contains(t, env.output("p"), "the child workflow kid was terminated")

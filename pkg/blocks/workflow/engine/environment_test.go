@@ -723,7 +723,7 @@ func (env *environment) output(id string) string {
 	env.t.Helper()
 	ctx, cancel := context.WithTimeout(env.t.Context(), 24*time.Hour)
 	defer cancel()
-	s, err := env.engine().WaitEnded(ctx, id)
+	s, err := env.engine().Describe(ctx, &protos.GetInstanceRequest{InstanceId: id}, engine.OnceEnded)
 	require.NoError(env.t, err)
 	require.Nil(env.t, s.GetFailureDetails())
 	return s.GetOutput().GetValue()

@@ -247,7 +247,7 @@ func TestALimitThatIsNotReachedAddsThreeRoundTrips(t *testing.T) {
 				for n := range 3 {
 					id, began := fmt.Sprint(tenant, "-", n), time.Now()
 					env.createFor(tenant, "step", id)
-					_, err := env.engine().WaitEnded(t.Context(), id)
+					_, err := env.engine().Describe(t.Context(), &protos.GetInstanceRequest{InstanceId: id}, engine.OnceEnded)
 					assert.NoError(t, err)
 					if n > 0 { // The first instances also read the head of the queue.
 						assert.LessOrEqual(t, int(time.Since(began).Round(roundTrip)/roundTrip), most, id)

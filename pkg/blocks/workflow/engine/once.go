@@ -148,18 +148,6 @@ const (
 	AlreadyRunning Effect = "running"
 )
 
-// StartOnce is DeliverStart for a start whose id shows a repetition.
-func (e *Engine) StartOnce(ctx context.Context, req *protos.CreateInstanceRequest) error {
-	_, err := e.DeliverStart(ctx, req, "")
-	return err
-}
-
-// RaiseOnce is DeliverEvent for a caller that does not need the effect.
-func (e *Engine) RaiseOnce(ctx context.Context, req *protos.RaiseEventRequest, key string) error {
-	_, err := e.DeliverEvent(ctx, req, key)
-	return err
-}
-
 // DeliverStart starts an instance of this app, unless one of the same workflow has the id, even one that has ended. It
 // returns once either is stored. The key tells a repetition from a new start. Its error has the code AlreadyExists if
 // the id belongs to another workflow's instance, and Unimplemented if the owner is a sidecar of an earlier release.

@@ -19,12 +19,14 @@ import (
 )
 
 func (env *environment) startOnce(name, id string) error {
-	return env.engine().StartOnce(env.t.Context(), &protos.CreateInstanceRequest{Name: name, InstanceId: id})
+	_, err := env.engine().DeliverStart(env.t.Context(), &protos.CreateInstanceRequest{Name: name, InstanceId: id}, "")
+	return err
 }
 
 // raiseOnce raises "go" with a number, which is also the key.
 func (env *environment) raiseOnce(id string, n int) error {
-	return env.engine().RaiseOnce(env.t.Context(), &protos.RaiseEventRequest{InstanceId: id, Name: "go", Input: text(strconv.Itoa(n))}, strconv.Itoa(n))
+	_, err := env.engine().DeliverEvent(env.t.Context(), &protos.RaiseEventRequest{InstanceId: id, Name: "go", Input: text(strconv.Itoa(n))}, strconv.Itoa(n))
+	return err
 }
 
 // adding adds up its events until it gets a 0, and continues as new after each.

@@ -106,24 +106,6 @@ func newOutbox(s *scope, data *mutableState, m *mailbox, wasEvicted bool, publis
 // hasSentAll reports whether all messages and lifecycle events have left.
 func (o *outbox) hasSentAll() bool { return len(o.messages)+len(o.unpublished()) == 0 }
 
-// Sending reports whether an instance of this sidecar may have a call of another instance or a lifecycle event on its way.
-//
-// Deprecated: the sidecar does not use it.
-func (e *Engine) Sending() bool {
-	if busy, _ := e.queues.Activity(); busy {
-		return true
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, in := range e.instances {
-		// Without a goroutine, the fields of the instance do not change.
-		if in.mailbox.hasGoroutine() || len(in.outbox.messages) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // sendMessage makes a call in the background, unless one with the same key runs already. after may be nil, or a message
 // that must end first.
 func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.Context) error) {

@@ -148,7 +148,7 @@ func TestExcessStartsAreRefusedAndTheOthersFinish(t *testing.T) {
 					if i%2 == 0 {
 						errs[i] = env.engine().Create(t.Context(), req)
 					} else {
-						errs[i] = env.engine().StartOnce(t.Context(), req)
+						_, errs[i] = env.engine().DeliverStart(t.Context(), req, "")
 					}
 					if errs[i] != nil {
 						assert.GreaterOrEqual(t, time.Since(began), admission.MaxWait)
@@ -228,7 +228,8 @@ func TestADeferredTurnGivesUpItsPlace(t *testing.T) {
 			withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
 				env.limitMemory(1 << 10)
 				release := env.holdTurns("first")
-				require.NoError(t, env.engine().StartOnce(t.Context(), &protos.CreateInstanceRequest{Name: "chain", InstanceId: "first"}))
+				_, err := env.engine().DeliverStart(t.Context(), &protos.CreateInstanceRequest{Name: "chain", InstanceId: "first"}, "")
+				require.NoError(t, err)
 				require.NoError(t, env.create("chain", "second"))
 				require.NoError(t, env.create("chain", "third"))
 				assert.Equal(t, "PENDING", env.status("third", time.Minute))
@@ -339,7 +340,7 @@ func TestWaitingClientsKeepNoHistoriesInMemory(t *testing.T) {
 		for i := range count {
 			env.createWithInput("await", fmt.Sprint(i), size)
 			go func() {
-				if _, err := env.engine().WaitEnded(t.Context(), fmt.Sprint(i)); err == nil {
+				if _, err := env.engine().Describe(t.Context(), &protos.GetInstanceRequest{InstanceId: fmt.Sprint(i)}, engine.OnceEnded); err == nil {
 					ended.Add(1)
 				}
 			}()

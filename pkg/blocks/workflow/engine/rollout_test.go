@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 )
 
 func TestANewInstanceWaitsForItsWorkflow(t *testing.T) {
@@ -61,7 +63,7 @@ func TestAWaitForAMisspelledWorkflowEnds(t *testing.T) {
 		env.stalls.Store(true)
 		require.NoError(t, env.create("v", "i"))
 		began := time.Now()
-		_, err := env.engine().WaitEnded(t.Context(), "i")
+		_, err := env.engine().Describe(t.Context(), &protos.GetInstanceRequest{InstanceId: "i"}, engine.OnceEnded)
 		assert.Equal(t, codes.InvalidArgument, status.Code(err))
 		assert.ErrorContains(t, err, "the workflow v is not registered")
 		assert.Equal(t, 20*time.Second, time.Since(began).Round(time.Second))

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/history/historytest"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
@@ -39,7 +40,7 @@ func goSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowRes
 func pythonSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
 	all := slices.Concat(past, news)
 	for i, e := range all {
-		if e.GetExecutionResumed() != nil && workflowhistory.Suspension(all[:i]) == nil {
+		if e.GetExecutionResumed() != nil && workflowhistory.ProgressOf(all[:i]).Suspension == nil {
 			return &protos.WorkflowResponse{Actions: completion(protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED)}
 		}
 	}
@@ -229,7 +230,7 @@ func TestAStalledInstanceThatIsSuspendedIsStalledAndWaitsForItsResumption(t *tes
 		assert.Equal(t, "STALLED", env.status("a", 0))
 		require.NoError(t, env.raise("a", "go", 5))
 		assert.Equal(t, "STALLED", env.status("a", time.Hour))
-		atOwner, err := env.engine().WaitStarted(t.Context(), "a")
+		atOwner, err := env.engine().Describe(t.Context(), &protos.GetInstanceRequest{InstanceId: "a"}, engine.OnceStarted)
 		require.NoError(t, err)
 		assert.Equal(t, protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED, atOwner.GetWorkflowStatus())
 		assert.Zero(t, env.turns.Load())

@@ -218,7 +218,7 @@ func (e *Engine) mustCheckCaller(caller string) bool {
 func (e *Engine) authorizeStart(caller string, req *protos.CreateWorkflowInstanceRequest) error {
 	started := req.GetStartEvent().GetExecutionStarted()
 	history, historyErr := e.opts.Signer.Evidence(req.GetPropagatedHistory())
-	if err := e.opts.Access.WorkflowAfter(caller, resource.WorkflowSchedule, started.GetName(), history); err != nil {
+	if err := e.opts.Access.Workflow(caller, resource.WorkflowSchedule, started.GetName(), history); err != nil {
 		return refusal{status.Convert(err)}
 	}
 	// A caller must not name a parent in a third app, because the result would reach it in the name of this app.
@@ -238,7 +238,7 @@ func (e *Engine) authorizeStart(caller string, req *protos.CreateWorkflowInstanc
 
 // authorize returns a refusal unless an app may do an operation with the instances of a workflow.
 func (e *Engine) authorize(caller, operation, name string) error {
-	if err := e.opts.Access.Workflow(caller, operation, name); err != nil {
+	if err := e.opts.Access.Workflow(caller, operation, name, nil); err != nil {
 		return refusal{status.Convert(err)}
 	}
 	return nil

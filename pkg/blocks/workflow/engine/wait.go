@@ -101,18 +101,6 @@ func stateOf(s record.Summary) *protos.WorkflowState {
 	return state
 }
 
-// WaitStarted is Get, once the instance is no longer PENDING.
-func (e *Engine) WaitStarted(ctx context.Context, id string) (*protos.WorkflowState, error) {
-	return e.wait(ctx, id, untilStarted)
-}
-
-// WaitEnded is Get, once the instance has ended. Like WaitStarted, it outlasts moves of the instance and times without
-// an owner. It fails with NotFound if the instance is purged, or does not exist within 10 seconds, and with
-// InvalidArgument after registrationTimeout.
-func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowState, error) {
-	return e.wait(ctx, id, untilEnded)
-}
-
 // wait returns the state of an instance once a condition holds. It waits at the owner, and polls the store while there
 // is none.
 func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
@@ -275,7 +263,10 @@ const (
 	OnceEnded   When = untilEnded
 )
 
-// Describe is Get, WaitStarted or WaitEnded in the app that a request names. The instance of another app needs an owner for that.
+// Describe is Get in the app that a request names, at once or once the instance has started or ended. The instance of
+// another app needs an owner for that. A wait outlasts moves of the instance and times without an owner. It fails with
+// NotFound if the instance is purged, or does not exist within 10 seconds, and with InvalidArgument after
+// registrationTimeout.
 func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, when When) (*protos.WorkflowState, error) {
 	to, err := e.addressOf(req, req.GetInstanceId())
 	switch {

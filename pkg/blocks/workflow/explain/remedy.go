@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dapr/durabletask-go/api/protos"
-
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
@@ -16,11 +14,6 @@ import (
 
 // maxRetries limits the earlier retries of an explanation.
 const maxRetries = 20
-
-// FailureRemedy is Facts.Remedy for a caller that has only the events.
-func FailureRemedy(id string, history, inbox []*protos.HistoryEvent) string {
-	return (&Facts{ID: id, History: history, Inbox: inbox}).Remedy()
-}
 
 // AlreadyRerun says why nothing continues an instance that has a rerun, and what to do instead.
 func AlreadyRerun(id string, rerun record.Rerun) string {

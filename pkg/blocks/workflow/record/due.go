@@ -242,18 +242,6 @@ func (a *Agenda) Stalled(ctx context.Context, visit func(id string)) error {
 
 func anyInstance(string) bool { return true }
 
-// Working calls visit for each instance of ListWorking, as Agenda.Walk does.
-func (s *Store) Working(ctx context.Context, visit func(id string)) error {
-	err := s.Agenda().Walk(ctx, ListWorking, anyInstance, func(in Summary) bool {
-		visit(in.ID)
-		return true
-	})
-	if err != nil {
-		return fmt.Errorf("find the workflow instances with work: %w", err)
-	}
-	return nil
-}
-
 // Expiring calls visit for each instance of ListExpiring, as Agenda.Walk does.
 func (s *Store) Expiring(ctx context.Context, visit func(id string, expires time.Time) bool) error {
 	err := s.Agenda().Walk(ctx, ListExpiring, anyInstance, func(in Summary) bool { return visit(in.ID, in.Expires) })

@@ -35,7 +35,7 @@ func (s *Store) index(ctx context.Context) (instanceindex.Index, error) {
 	return index, err
 }
 
-// Indexed reports whether the store has an index, so that Working and Expiring are cheap. The first call for a store
+// Indexed reports whether the store has an index, so that Agenda.Walk and Expiring are cheap. The first call for a store
 // blocks while it creates the index. It returns false as long as the store has not responded to that call.
 func (s *Store) Indexed() bool {
 	index, _ := s.index(context.Background())

@@ -104,36 +104,38 @@ func TestAMoveHandsOverOnlyAfterTheCommitsHaveEnded(t *testing.T) {
 	})
 }
 
-func TestTheDeprecatedMethodsManageAnInstancesReminder(t *testing.T) {
+func TestAGuardManagesAnInstancesReminder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := startController(t)
-		require.NoError(t, c.Protect(t.Context(), "order", false))
+		g, _ := c.Guard("order")
+		require.NoError(t, g.Protect(false))
 		first := s.storedReminders()
 		require.Len(t, first, 1)
 
-		c.Distrust("order")
-		require.NoError(t, c.Protect(t.Context(), "order", false))
+		g.Distrust()
+		require.NoError(t, g.Protect(false))
 		require.Len(t, s.storedReminders(), 1)
 		require.NotEqual(t, first, s.storedReminders())
 
-		c.DeleteReminder("order", s.storedReminders()[0])
+		g.DeleteReminder(s.storedReminders()[0])
 		require.Empty(t, s.storedReminders())
-		c.Unprotect(t.Context(), "order")
+		g.Unprotect()
 		require.False(t, c.Protects("order"))
 	})
 }
 
-func TestTheDeprecatedMethodsQueueTasks(t *testing.T) {
+func TestAGuardAndAMoveQueueTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := startController(t)
 		c.protected["order"] = protection{}
-		drained := c.Moved(everyInstance, true)
-		c.Enqueue("refund")
+		move := c.BeginMove(everyInstance, nil, true)
+		g, _ := c.Guard("refund")
+		g.ReconcileLater()
 		require.Equal(t, []string{"refund fully"}, s.reconciledInstances())
-		drained()
+		move.Finish(func() {})
 		require.Equal(t, []string{"refund fully", "order"}, s.reconciledInstances())
 
-		c.WriteFailed()
+		g.WriteFailed()
 		require.True(t, c.queue.has(func(queued task, _ bool) bool { return queued.kind == scanOwn }))
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 const day = 24 * time.Hour
@@ -144,9 +145,9 @@ func TestWhoMayHaveSignedAHistory(t *testing.T) {
 	shop := newSidecar(t, first, "default", "shop")
 	var h stored
 	h.add(shop, raised(time.Now()))
-	rotated, err := authority.Rotate(first, caOptions(time.Now()))
+	rotated, err := rotation.Rotate(first, caOptions(time.Now()))
 	require.NoError(t, err)
-	pruned, err := authority.Prune(rotated, time.Now())
+	pruned, err := rotation.Prune(rotated, time.Now())
 	require.NoError(t, err)
 
 	assert.ErrorIs(t, newSidecar(t, first, "default", "other").Verify(h.events, h.Chain), signing.ErrTampered)
@@ -349,7 +350,7 @@ func TestHistoriesUnderARevokedRoot(t *testing.T) {
 	old := newBundle(t)
 	var h stored
 	h.add(newSidecar(t, old, "default", "shop"), raised(time.Now()))
-	next, err := authority.Rotate(old, caOptions(time.Now().Add(-10*day)))
+	next, err := rotation.Rotate(old, caOptions(time.Now().Add(-10*day)))
 	require.NoError(t, err)
 	for signedAfter, want := range map[time.Duration]error{-day: nil, time.Hour: nil, 2 * day: signing.ErrSetup} {
 		b, err := authority.Revoke(next, old, time.Now().Add(-signedAfter))

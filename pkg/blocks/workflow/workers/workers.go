@@ -198,11 +198,6 @@ func (p *Pool) HasSDK(condition func(workersdk.SDK) bool) bool {
 	return slices.ContainsFunc(p.all(), func(w *worker) bool { return condition(w.sdk) })
 }
 
-// HasDotNet reports whether a worker of the .NET SDK is connected.
-func (p *Pool) HasDotNet() bool {
-	return p.HasSDK(func(sdk workersdk.SDK) bool { return sdk.Language == "dotnet" })
-}
-
 // HasTurn reports whether a worker has a turn of an instance.
 func (p *Pool) HasTurn(instanceID string) bool {
 	p.mu.Lock()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,8 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/discovery"
-	"k8s.io/streaming/pkg/httpstream"
-	"k8s.io/streaming/pkg/httpstream/spdy"
 
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -136,34 +133,4 @@ func TestAStreamNoticesASilentAPIServer(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ETIMEDOUT)
 	_, err = c.ServerVersion(t.Context())
 	require.NoError(t, err)
-}
-
-func TestForwardSidecarOpensALocalPort(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, err := httpstream.Handshake(r, w, []string{"portforward.k8s.io"}); err != nil {
-			return
-		}
-		spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, replied <-chan struct{}) error {
-			go func() {
-				<-replied
-				defer s.Close()
-				io.WriteString(s, s.Headers().Get(corev1.PortHeader)+" ")
-				io.CopyN(s, s, 5)
-			}()
-			return nil
-		})
-	}))
-	defer server.Close()
-	c, err := Connect(Options{Kubeconfig: kubeconfig(t, "test", server.URL)})
-	require.NoError(t, err)
-	address, stop, err := c.ForwardSidecar(t.Context(), App{Namespace: "team", Pod: "shop-1"})
-	require.NoError(t, err)
-	defer stop()
-	conn, err := net.Dial("tcp", address)
-	require.NoError(t, err)
-	defer conn.Close()
-	io.WriteString(conn, "hello")
-	got, err := io.ReadAll(conn)
-	require.NoError(t, err)
-	require.Equal(t, "3500 hello", string(got))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/test/helpers/rotation"
 )
 
 func TestPodsThatDoNotTrustNewCertificates(t *testing.T) {
@@ -28,7 +29,7 @@ func TestPodsThatDoNotTrustNewCertificates(t *testing.T) {
 	}
 	first, err := authority.New(options(start))
 	require.NoError(t, err)
-	second, err := authority.Rotate(first, options(start.Add(time.Hour)))
+	second, err := rotation.Rotate(first, options(start.Add(time.Hour)))
 	require.NoError(t, err)
 	stranger, err := authority.New(options(start))
 	require.NoError(t, err)
@@ -43,12 +44,12 @@ func TestPodsThatDoNotTrustNewCertificates(t *testing.T) {
 	}
 	require.Equal(t, []string{"shop/stranger"}, distrusting(first, start.Add(time.Hour), second), "one renewal cuts nobody off")
 	soon, late := start.Add(2*time.Hour), start.Add(13*time.Hour+time.Minute)
-	third, err := authority.Rotate(second, options(soon))
+	third, err := rotation.Rotate(second, options(soon))
 	require.NoError(t, err)
 	require.Equal(t, []string{"shop/stranger"}, distrusting(second, soon, third), "nor do two in a row")
 
 	// Without the old roots, only sidecars that have learned the new one trust new certificates.
-	pruned, err := authority.Prune(second, soon)
+	pruned, err := rotation.Prune(second, soon)
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{"shop/old", "shop/stranger"}, distrusting(second, soon, pruned))
 	require.Equal(t, []string{"shop/stranger"}, distrusting(second, late, pruned))

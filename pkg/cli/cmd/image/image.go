@@ -203,7 +203,7 @@ func (opts *imageOptions) save(_ context.Context, ref name.Tag, index v1.ImageIn
 	if err != nil {
 		return err
 	}
-	write := func(w io.Writer) error { return image.SaveTagged(w, refs, index, pinned) }
+	write := func(w io.Writer) error { return image.Save(w, refs, index, pinned) }
 	if opts.file == "-" {
 		if err := write(opts.IOStreams.Out); err != nil {
 			return err

@@ -99,7 +99,7 @@ func (opts *options) restart(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		return apps.RestartIn(ctx, l, opts.namespace, id)
+		return apps.Restart(ctx, l, opts.namespace, id)
 	}
 	if opts.namespace.Name == "" {
 		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")

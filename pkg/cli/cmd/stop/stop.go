@@ -148,7 +148,7 @@ func stopRun(ctx context.Context, opts *stopOptions) error {
 		return stopFile(ctx, opts, l)
 	}
 	for _, id := range opts.appIDs {
-		if err := apps.StopIn(ctx, l, opts.namespace, id); err != nil {
+		if err := apps.Stop(ctx, l, opts.namespace, id); err != nil {
 			opts.Status.Failure("failed to stop app id %s: %v", id, err)
 			continue
 		}

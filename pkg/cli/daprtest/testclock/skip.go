@@ -16,7 +16,7 @@ const (
 	// callPatience is how long SkipTime waits for a call or an event, which may be what waits for the workflow. While no
 	// workflow has a timer, it waits as long for the test to raise an event.
 	callPatience = 2 * time.Second
-	// holdAtMost is how long SkipTime keeps Advance waiting while an activity runs.
+	// holdAtMost is how long SkipTime keeps Jump waiting while an activity runs.
 	holdAtMost = 50 * time.Millisecond
 )
 

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// DefaultTimeout is the time-out of Quiet and Advance for callers whose user has named none.
+	// DefaultTimeout is the time-out of Quiet and Jump for callers whose user has named none.
 	DefaultTimeout = 30 * time.Second
 	// maxOffset is how far the clock can be ahead. Workflows count nanoseconds in 64 bits.
 	maxOffset = 36_500 * 24 * time.Hour
@@ -96,12 +96,6 @@ func (c *Clock) Quiet(ctx context.Context, timeout time.Duration) error {
 // The time-out counts from start.
 func (c *Clock) Idle(ctx context.Context, start time.Time, timeout time.Duration) error {
 	_, err := c.settleSince(ctx, start, timeout, testapi.Probe{Flush: true}, func(w work) bool { return w.Kind != testapi.Waiting })
-	return err
-}
-
-// Advance is Jump for a caller that does not ask what is skipped.
-func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration, except ...string) error {
-	_, err := c.Jump(ctx, by, timeout, except...)
 	return err
 }
 

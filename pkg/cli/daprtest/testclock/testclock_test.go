@@ -72,7 +72,7 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 			s.Add(testapi.Running, "the job\nhangs")
 		}
 	}})
-	err := c.Advance(t.Context(), 48*time.Hour, 0)
+	_, err := c.Jump(t.Context(), 48*time.Hour, 0)
 	require.ErrorIs(t, err, testclock.ErrBusy)
 	assert.Regexp(t, `^the clock has advanced by 2[34]h\S+ of 48h0m0s: not idle after 0s:\n  app shop: the job\\nhangs\nTo advance without waiting for some of this work, .* except$`, err.Error())
 	assert.WithinDuration(t, due, c.Now(), time.Hour)
@@ -83,9 +83,9 @@ func TestExceptTakesAnyPartOfALine(t *testing.T) {
 		s.Add(testapi.Running, "the job\nhangs")
 	}})
 	for _, part := range []string{"hangs", "app shop", `app shop: the job\nhangs`} {
-		assert.NoError(t, c.Advance(t.Context(), time.Hour, 0, part), part)
+		assert.NoError(t, advance(t, c, time.Hour, 0, part), part)
 	}
-	assert.ErrorIs(t, c.Advance(t.Context(), time.Hour, 0, "app mail"), testclock.ErrBusy)
+	assert.ErrorIs(t, advance(t, c, time.Hour, 0, "app mail"), testclock.ErrBusy)
 }
 
 func TestExceptWaitsForAnActivityOnItsWayOnlyWithTimeLimits(t *testing.T) {
@@ -94,9 +94,9 @@ func TestExceptWaitsForAnActivityOnItsWayOnlyWithTimeLimits(t *testing.T) {
 		s.Add(testapi.Workflow, "the activity charge runs")
 		s.InTransit, s.TimeLimits = true, limits.Load()
 	}})
-	require.NoError(t, c.Advance(t.Context(), time.Hour, 0, "activity"))
+	require.NoError(t, advance(t, c, time.Hour, 0, "activity"))
 	limits.Store(true)
-	assert.ErrorContains(t, c.Advance(t.Context(), time.Hour, 0, "activity"), "app shop: an activity has just been scheduled")
+	assert.ErrorContains(t, advance(t, c, time.Hour, 0, "activity"), "app shop: an activity has just been scheduled")
 }
 
 // looping has a timer that is due in an hour, and sets a new one whenever that has fired.
@@ -106,7 +106,7 @@ func looping(describe func(testapi.Probe, *testapi.Status)) *script {
 		if !due.After(now) {
 			due = now.Add(time.Hour)
 		}
-		s.Plan(p, func() string { return "the loop" }, due, func(time.Time, uint32) (time.Time, bool) { return time.Time{}, false })
+		s.Plan(p, testapi.Series{Name: func() string { return "the loop" }, First: due, Next: func(time.Time, uint32) (time.Time, bool) { return time.Time{}, false }})
 		describe(p, s)
 	}}
 }
@@ -114,8 +114,8 @@ func looping(describe func(testapi.Probe, *testapi.Status)) *script {
 func TestJumpEndsAtItsLimit(t *testing.T) {
 	c := start(t, looping(func(testapi.Probe, *testapi.Status) {}))
 	c.LimitSteps(5)
-	require.NoError(t, c.Advance(t.Context(), 5*time.Hour+30*time.Minute, time.Minute))
-	err := c.Advance(t.Context(), 6*time.Hour, time.Minute)
+	require.NoError(t, advance(t, c, 5*time.Hour+30*time.Minute, time.Minute))
+	_, err := c.Jump(t.Context(), 6*time.Hour, time.Minute)
 	require.ErrorIs(t, err, testclock.ErrTooMany)
 	assert.ErrorContains(t, err, " of 6h0m0s: too many firings: the advance has stopped after 5 due times, and the loop is due next")
 	assert.Equal(t, 10*time.Hour, c.Offset().Round(time.Hour))
@@ -188,7 +188,7 @@ func ticking(start time.Time, fired *atomic.Int32, describe func(time.Time, *tes
 			fired.Add(1)
 			due, _ = after(now)
 		}
-		s.PlanSeries(p, testapi.Series{
+		s.Plan(p, testapi.Series{
 			Name: func() string { return "the tick" }, First: due, After: after, Postpone: func(to time.Time) { due = to },
 			Next: func(t time.Time, _ uint32) (time.Time, bool) { return after(t) },
 		})
@@ -210,7 +210,7 @@ func TestJumpRefusesTooManySingleFirings(t *testing.T) {
 	c := start(t, &script{respond: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
 		s.Firings, s.Busiest, s.BusiestFirings = testapi.MaxFirings+1, "the job once", 1
 	}})
-	err := c.Advance(t.Context(), time.Hour, time.Minute)
+	_, err := c.Jump(t.Context(), time.Hour, time.Minute)
 	require.ErrorIs(t, err, testclock.ErrTooMany)
 	assert.ErrorContains(t, err, "the clock has not advanced: too many firings: more than 10000 jobs, reminders and timers are due, such as the job once")
 }
@@ -233,4 +233,11 @@ func TestSkipTimePassesAFrequentJob(t *testing.T) {
 	c.SkipTime(ctx, func(err error) { warnings = append(warnings, err.Error()) })
 	assert.Equal(t, []string{"To stay within 10000 firings, all but the last due firing were skipped for the tick of app shop"}, warnings)
 	assert.Equal(t, 720*time.Hour, c.Offset().Round(time.Hour))
+}
+
+// advance jumps, for a test that does not ask what is skipped.
+func advance(t *testing.T, c *testclock.Clock, by, timeout time.Duration, except ...string) error {
+	t.Helper()
+	_, err := c.Jump(t.Context(), by, timeout, except...)
+	return err
 }

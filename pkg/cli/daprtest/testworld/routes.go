@@ -54,7 +54,7 @@ func timeOf(clock *testclock.Clock) Time {
 type Jump struct {
 	// By is a duration of Go, or a number of days such as 3d.
 	By string `json:"by"`
-	// Except names what the jump does not wait for. See testclock.Clock.Advance.
+	// Except names what the jump does not wait for. See testclock.Clock.Jump.
 	Except []string `json:"except,omitempty"`
 	Wait
 }

@@ -126,7 +126,7 @@ func TestADefaultYieldsToTheProjectsComponent(t *testing.T) {
 		}
 		require.NoError(t, err)
 		assert.Empty(t, p.Values.Postgres.Components)
-		assert.True(t, p.HasActorStore("b"))
+		assert.True(t, slices.ContainsFunc(p.Components, func(c mapping.Component) bool { return c.ForActors && slices.Contains(c.Apps, "b") }))
 	}
 }
 

@@ -21,11 +21,6 @@ type Component struct {
 	ForActors bool
 }
 
-// HasActorStore reports whether an app has a store for actors and workflows.
-func (p *Project) HasActorStore(appID string) bool {
-	return slices.ContainsFunc(p.Components, func(c Component) bool { return c.ForActors && slices.Contains(c.Apps, appID) })
-}
-
 func isForActors(c *resource.Component) bool {
 	pair := setting(c, "actorStateStore")
 	return pair.EnvRef != "" || isSecret(pair) || kitstrings.IsTruthy(literal(c, "actorStateStore"))

@@ -20,13 +20,9 @@ const RestartTimeout = 2 * time.Minute
 
 // Restart ends an app after its running work, starts it again, and waits until it can be called. Its sidecar keeps
 // running. Replicas restart one after the other, until one fails. Those that have ended or crash come first, so that a
-// broken build ends no healthy one. The error wraps sidecarapi.ErrAppNotFound if the app does not run.
-func Restart(ctx context.Context, l layout.Layout, appID string) error {
-	return RestartIn(ctx, l, sidecarapi.Namespace{}, appID)
-}
-
-// RestartIn is Restart for an app ID that may run in several namespaces.
-func RestartIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
+// broken build ends no healthy one. The error wraps sidecarapi.ErrAppNotFound if the app does not run. namespace chooses
+// among the apps with that ID.
+func Restart(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
 	l, found, findErr := findRuns(l, namespace, appID)
 	ended, err := endedReplicas(l, namespace, appID, found)
 	if err != nil || len(found)+len(ended) == 0 {

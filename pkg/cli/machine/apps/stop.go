@@ -22,14 +22,9 @@ const (
 	stopTimeout = time.Minute
 )
 
-// Stop ends all runs of an app and waits until their processes have ended. It returns
-// ErrAppNotFound if the app does not run.
-func Stop(ctx context.Context, l layout.Layout, appID string) error {
-	return StopIn(ctx, l, sidecarapi.Namespace{}, appID)
-}
-
-// StopIn is Stop for an app ID that may run in several namespaces.
-func StopIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
+// Stop ends all runs of an app and waits until their processes have ended. It returns ErrAppNotFound if the app does not
+// run. namespace chooses among the apps with that ID.
+func Stop(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
 	runsIn, found, findErr := findRuns(l, namespace, appID)
 	notes, _ := AllInactive(l) // the running replicas can be stopped without them
 	wasInactive, err := stopInactive(ctx, l, inactiveOf(notes, namespace, appID, found))

@@ -31,6 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
@@ -80,7 +81,7 @@ func TestStopAndKill(t *testing.T) {
 	l := layout.Layout{Root: t.TempDir()}
 	require.NoError(t, os.WriteFile(filepath.Join(l.Root, "name"), []byte("local"), 0o600))
 	for name, end := range map[string]func(*rig.Process){
-		"dapr stop":       func(*rig.Process) { require.NoError(t, apps.Stop(t.Context(), l, "shop")) },
+		"dapr stop":       func(*rig.Process) { require.NoError(t, apps.Stop(t.Context(), l, sidecarapi.Namespace{}, "shop")) },
 		"dapr stop --all": func(*rig.Process) { apps.StopAll(t.Context(), l) },
 		"kill -9":         (*rig.Process).Kill,
 	} {
@@ -166,7 +167,7 @@ func TestRunRestartsTheApp(t *testing.T) {
 		return strings.Contains(holder.Call(http.MethodGet, "/v1.0/metadata", "", "Dapr-Api-Token: for-the-sidecar").Body, `"topic":"second"`)
 	}, "the holder subscribes to the new topic")
 
-	require.NoError(t, apps.Restart(t.Context(), l, "shop"))
+	require.NoError(t, apps.Restart(t.Context(), l, sidecarapi.Namespace{}, "shop"))
 	awaitText(t, &r.Buffer, up, 3)
 
 	conn, err := net.Dial("tcp", strings.TrimPrefix(holder.URL, "http://"))

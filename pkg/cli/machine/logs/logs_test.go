@@ -109,9 +109,9 @@ func TestEachProjectHasItsOwnLogs(t *testing.T) {
 		var got bytes.Buffer
 		require.NoError(t, Show(t.Context(), own, &got, ShowOptions{AppID: "shop", Tail: -1}))
 		require.Equal(t, namespace+"\n", got.String())
-		moment, err := At(own, "shop", time.Now().Add(time.Hour), 1, 1, 100)
+		earlier, _, err := LinesAt(own, "shop", time.Now().Add(time.Hour), 1, 1)
 		require.NoError(t, err)
-		require.Equal(t, []string{namespace}, moment.Before)
+		require.Equal(t, []string{namespace}, firstWords(earlier))
 		ids, err := AppsWithLogs(own)
 		require.NoError(t, err)
 		require.Equal(t, []string{"shop"}, ids)

@@ -1,9 +1,7 @@
 package logs
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 )
 
-func TestFollowRunsGoesOnWithALaterRun(t *testing.T) {
+func TestAFollowerGoesOnWithALaterRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := layout.Layout{Root: t.TempDir()}
 		run := func(text string) {
@@ -23,22 +21,20 @@ func TestFollowRunsGoesOnWithALaterRun(t *testing.T) {
 			defer files.Close()
 			fmt.Fprint(files.Both, text)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-		defer cancel()
-		require.ErrorContains(t, FollowRuns(ctx, l, io.Discard, "shop", 1), "has no logs")
+		f := Follower{Layout: l, AppID: "shop", Tail: 1}
+		defer f.Close()
+		var out strings.Builder
+		collect := func(line Line) { out.WriteString(line.Text + "\n") }
+		require.ErrorContains(t, f.Read(collect), "has no logs")
 
 		run("a\nb\n")
-		_, closed := io.Pipe()
-		closed.Close()
-		require.ErrorIs(t, FollowRuns(ctx, l, closed, "shop", 1), io.ErrClosedPipe)
-
-		var out strings.Builder
-		ended := make(chan error, 1)
-		go func() { ended <- FollowRuns(ctx, l, &out, "shop", 1) }()
+		require.NoError(t, f.Read(collect))
 		time.Sleep(time.Second)
-		synctest.Wait()
 		run("c\nd\n")
-		require.NoError(t, <-ended)
+		for range 20 {
+			time.Sleep(100 * time.Millisecond)
+			require.NoError(t, f.Read(collect))
+		}
 		require.Equal(t, "b\nc\nd\n", out.String(), "the tail limits only the first run")
 	})
 }

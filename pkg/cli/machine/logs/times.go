@@ -94,24 +94,6 @@ func (m *markReader) close() {
 	}
 }
 
-// Moment is a place in a log.
-type Moment struct {
-	// Before has the last lines before the place, and After the first ones from there on.
-	Before, After []string
-}
-
-// At is LinesAt without the times, and cuts each line to maxLine bytes.
-func At(l layout.Layout, appID string, at time.Time, before, after, maxLine int) (Moment, error) {
-	texts := func(lines []Line) (cut []string) {
-		for _, line := range lines {
-			cut = append(cut, line.Text[:min(len(line.Text), maxLine)])
-		}
-		return cut
-	}
-	earlier, later, err := LinesAt(l, appID, at, before, after)
-	return Moment{texts(earlier), texts(later)}, err
-}
-
 // LinesAt returns the lines that an app and its sidecar have printed around a time: at most before and after of
 // them. It reads the run that was the latest then.
 func LinesAt(l layout.Layout, appID string, at time.Time, before, after int) (earlier, later []Line, err error) {

@@ -3,6 +3,7 @@ package logs
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,7 +32,7 @@ func TestAt(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, "1.4 long\n1.5 long\n", string(text), "the log itself has no marks")
 
-		for after, want := range map[time.Duration]Moment{
+		for after, want := range map[time.Duration][2][]string{
 			0:                       {nil, []string{"0.0", "0.1"}},
 			1500 * time.Millisecond: {[]string{"0.1"}, []string{"0.2", "0.3"}},
 			3500 * time.Millisecond: {[]string{"0.3"}, nil},
@@ -39,14 +40,21 @@ func TestAt(t *testing.T) {
 			7010 * time.Millisecond: {[]string{"1.0"}, []string{"1.1", "1.2"}},
 			time.Hour:               {[]string{"1.5"}, nil},
 		} {
-			got, err := At(l, "shop", start.Add(after), 1, 2, 3)
+			earlier, later, err := LinesAt(l, "shop", start.Add(after), 1, 2)
 			require.NoError(t, err)
-			assert.Equal(t, want, got, after)
+			assert.Equal(t, want, [2][]string{firstWords(earlier), firstWords(later)}, after)
 		}
-		_, err = At(l, "shop", start.Add(-time.Second), 1, 2, 3)
+		_, _, err = LinesAt(l, "shop", start.Add(-time.Second), 1, 2)
 		require.EqualError(t, err, "app shop has no log of that time")
-		_, err = At(l, "sho", start, 1, 2, 3)
+		_, _, err = LinesAt(l, "sho", start, 1, 2)
 		require.Error(t, err)
 		assert.Regexp(t, logName, last+olderSuffix+timesSuffix, "the marks are removed with their run")
 	})
+}
+
+func firstWords(lines []Line) (words []string) {
+	for _, line := range lines {
+		words = append(words, strings.Fields(line.Text)[0])
+	}
+	return words
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -50,7 +51,7 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 	require.Error(t, crashed.AskToStart(), "a request counts once")
 
 	waitShown(t, screen, "== open")
-	require.NoError(t, apps.Stop(t.Context(), shop.Layout, "shop"))
+	require.NoError(t, apps.Stop(t.Context(), shop.Layout, sidecarapi.Namespace{}, "shop"))
 	stopped := announced("shop", apps.Inactive{})
 	require.True(t, stopped.Stopped)
 	require.NoError(t, stopped.AskToStart())

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
 
 // spawned reads the process ids that test apps print.
@@ -109,8 +110,8 @@ func TestStopWaitsUntilAllIsGone(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, running, 1)
 
-	require.EqualError(t, apps.Stop(t.Context(), o.Layout, "ap"), "app ID ap not found; did you mean app?")
-	require.NoError(t, apps.Stop(t.Context(), o.Layout, "app"))
+	require.EqualError(t, apps.Stop(t.Context(), o.Layout, sidecarapi.Namespace{}, "ap"), "app ID ap not found; did you mean app?")
+	require.NoError(t, apps.Stop(t.Context(), o.Layout, sidecarapi.Namespace{}, "app"))
 	requireGone(t, []int{running[0].AppPID, running[0].DaprdPID, running[0].CLIPID})
 	requireNothingLeft(t, o.Layout)
 	require.NoError(t, cli.Wait())

@@ -31,7 +31,7 @@ func Restart(ctx context.Context, src source.Source, id string) error {
 	if src.ByAddress() {
 		return errByAddress
 	}
-	return apps.RestartIn(ctx, src.Layout, onlyNamespace(src), id)
+	return apps.Restart(ctx, src.Layout, onlyNamespace(src), id)
 }
 
 // Stop stops an app of this machine.
@@ -39,7 +39,7 @@ func Stop(ctx context.Context, src source.Source, id string) error {
 	if src.ByAddress() {
 		return errByAddress
 	}
-	return apps.StopIn(ctx, src.Layout, onlyNamespace(src), id)
+	return apps.Stop(ctx, src.Layout, onlyNamespace(src), id)
 }
 
 func onlyNamespace(src source.Source) sidecarapi.Namespace {

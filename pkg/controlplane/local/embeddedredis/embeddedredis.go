@@ -58,12 +58,6 @@ type Server struct {
 	changed chan struct{}
 }
 
-// Start loads the data of the journal file, which need not exist, and serves the clients of the
-// listener. It closes the listener if it fails.
-func Start(l net.Listener, file string, limits Limits, log *slog.Logger) (*Server, error) {
-	return StartWith(l, file, log, Options{Limits: limits})
-}
-
 // Options has what differs in tests. The zero value is for everyday use.
 type Options struct {
 	Limits
@@ -75,8 +69,9 @@ type Options struct {
 	SyncFile func(*os.File) error
 }
 
-// StartWith is Start with options.
-func StartWith(l net.Listener, file string, log *slog.Logger, o Options) (*Server, error) {
+// Start loads the data of the journal file, which need not exist, and serves the clients of the
+// listener. It closes the listener if it fails.
+func Start(l net.Listener, file string, log *slog.Logger, o Options) (*Server, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -42,7 +42,7 @@ func tryOpen(tb testing.TB, journal []byte, limits embeddedredis.Limits) (client
 	require.NoError(tb, os.WriteFile(file, journal, 0o600))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(tb, err)
-	s, err := embeddedredis.Start(l, file, limits, slog.New(slog.DiscardHandler))
+	s, err := embeddedredis.Start(l, file, slog.New(slog.DiscardHandler), embeddedredis.Options{Limits: limits})
 	if err != nil {
 		return client{}, err
 	}
@@ -355,7 +355,7 @@ func TestAcceptsAgainAfterAnError(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s, err := embeddedredis.Start(&exhausted{Listener: l}, filepath.Join(t.TempDir(), "6379"), embeddedredis.Limits{}, slog.New(slog.DiscardHandler))
+	s, err := embeddedredis.Start(&exhausted{Listener: l}, filepath.Join(t.TempDir(), "6379"), slog.New(slog.DiscardHandler), embeddedredis.Options{})
 	require.NoError(t, err)
 	defer s.Close()
 	c := redis.NewClient(&redis.Options{Addr: l.Addr().String(), ReadTimeout: patience, MaxRetries: -1})

@@ -68,14 +68,9 @@ type directConn struct {
 	uncancel func() bool     // the connection is not closed any more when ctx ends
 }
 
-// NewClient returns a client for the sidecar at "host:port". It makes no calls before Enable. secret may
-// be empty. maxMessage is the size limit of a response that is not streamed, in bytes.
-func NewClient(address, secret string, creds credentials.TransportCredentials, maxMessage int) *Client {
-	return NewClientOf(replicas.New(address, net.DefaultResolver.LookupHost), address, secret, creds, maxMessage)
-}
-
-// NewClientOf is NewClient for package peer, whose calls over gRPC use the same replicas.
-func NewClientOf(set *replicas.Set, address, secret string, creds credentials.TransportCredentials, maxMessage int) *Client {
+// NewClient returns a client for the sidecar at "host:port", whose replicas are those that the calls over gRPC use. It makes
+// no calls before Enable. secret may be empty. maxMessage is the size limit of a response that is not streamed, in bytes.
+func NewClient(set *replicas.Set, address, secret string, creds credentials.TransportCredentials, maxMessage int) *Client {
 	return &Client{
 		address: address, secret: secret, credentials: creds, maxMessage: maxMessage, set: set,
 		delays: backoff.Doubling{First: minBackoff, Longest: maxBackoff},

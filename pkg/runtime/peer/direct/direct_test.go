@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/network/idleconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/replicas"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 
@@ -104,7 +105,7 @@ func TestStrangers(t *testing.T) {
 
 // Something between the sidecars lets only gRPC through.
 func TestClientPausesAfterARefusal(t *testing.T) {
-	c := NewClient(serveGRPC(t), "", insecure.NewCredentials(), limit)
+	c := NewClient(replicas.New(serveGRPC(t), net.DefaultResolver.LookupHost), serveGRPC(t), "", insecure.NewCredentials(), limit)
 	defer c.Close()
 	c.Enable()
 	for range 3 {
@@ -140,7 +141,7 @@ func TestDialReturnsNoConnectionThatItsTimeoutCloses(t *testing.T) {
 	_, address := serve(t, streamed)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, err := NewClient(address, "secret", lateGreeting{expire: cancel}, limit).dial(ctx, &replica{address: address})
+	_, err := NewClient(replicas.New(address, net.DefaultResolver.LookupHost), address, "secret", lateGreeting{expire: cancel}, limit).dial(ctx, &replica{address: address})
 	require.Error(t, err)
 }
 

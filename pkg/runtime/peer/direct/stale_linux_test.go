@@ -27,7 +27,7 @@ func TestADialGivesUpAStaleAddress(t *testing.T) {
 		return []string{"127.0.0.2"}, nil
 	})
 	require.Equal(t, []string{gone}, set.Addresses(t.Context()))
-	d := NewClientOf(set, "shop:"+port, "", insecure.NewCredentials(), 1<<10)
+	d := NewClient(set, "shop:"+port, "", insecure.NewCredentials(), 1<<10)
 	eventually.True(t, func() bool { // on a busy machine, dialTimeout can come first
 		_, err := d.dial(t.Context(), &replica{address: gone})
 		return strings.Contains(fmt.Sprint(err), "DNS no longer has it")
