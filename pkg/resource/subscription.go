@@ -135,7 +135,7 @@ func misdirects(path string, value *yaml.Node, set map[string]bool) bool {
 	return inTarget || set["invokeActor"] || set["startWorkflow"] || set["raiseEvent"] || followAlias(value).Kind == yaml.MappingNode
 }
 
-// removeGuard removes the rule with which the operator keeps a Subscription with targets from older sidecars.
+// removeGuard removes the rule with which the operator keeps a Subscription with targets from Dapr's sidecars.
 func (s *Subscription) removeGuard() {
 	s.Spec.Routes.Rules = slices.DeleteFunc(s.Spec.Routes.Rules, func(r Rule) bool {
 		return r.Match == capability.SubscriptionTargets.Match || r.Match == capability.SubscriptionStarts.Match

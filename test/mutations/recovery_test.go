@@ -6,7 +6,7 @@ const recovery = "blocks/workflow/recovery/"
 var recoveryBugs = []bug{
 	{
 		name: "no recovery reminder is created", file: recovery + "protect.go",
-		old: "	allScan := c.o.Engine.AllScan(ctx)\n", new: "	if BUG {\nreturn \"never\", nil\n}\nallScan := c.o.Engine.AllScan(ctx)\n",
+		old: "	if hasOwn || !c.o.Records.Indexed() {\n", new: "	if BUG {\nreturn \"never\", nil\n}\nif hasOwn || !c.o.Records.Indexed() {\n",
 	},
 	{
 		name: "an instance stays protected", file: recovery + "guard.go",

@@ -104,7 +104,7 @@ func TestAnImportKeepsPausesAndStalls(t *testing.T) {
 	importer := target.transfer("store")
 	importer.must("import/begin", "")
 	copyRows(t, source.database("store"), target.database("store"), "default")
-	importer.must("import/finish", "")
+	importer.must("import/finish", "{}")
 	fixed := failingCode(0)
 	fixed.workflows["added"] = fixed.workflows["quick"]
 	a = start(target, fixed)

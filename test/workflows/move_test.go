@@ -168,7 +168,7 @@ func TestNothingRunsUntilAnImportIntoAnotherNamespaceIsFinished(t *testing.T) {
 
 	copyRows(t, source.database("old"), target.database("new"), "production")
 	require.NotContains(t, importer.must("import/status", ""), "finished")
-	importer.must("import/finish", "")
+	importer.must("import/finish", "{}")
 	require.Contains(t, importer.must("import/status", ""), "finished")
 	a.waitStatus("parent", "COMPLETED")
 	a.Await("the job and the reminder fire", func() bool { return source.firings.Load()+target.firings.Load() == 2 })
@@ -188,7 +188,7 @@ func TestAnImportAfterASwitchOfTheStoreResumesItsWorkflows(t *testing.T) {
 				c := rig.NewCluster(t, 1)
 				c.SchedulerLeader()
 				s = newSite(t, func() rig.Given { return c.Join(new(rig.Node)) })
-				s.transfer("old").must("import/finish", "") // gives the store the ID that it would get in a pod
+				s.transfer("old").must("import/finish", "{}") // gives the store the ID that it would get in a pod
 			}
 			s.leaveWork()
 			fired := s.firings.Load()
@@ -209,7 +209,7 @@ func TestAnImportAfterASwitchOfTheStoreResumesItsWorkflows(t *testing.T) {
 			importer.must("import/begin", "")
 			copyRows(t, s.database("old"), s.database("new"), "default")
 			require.NotContains(t, importer.must("entries/write", s.transfer("old").must("entries/read", "{}")), "differing")
-			importer.must("import/finish", "")
+			importer.must("import/finish", "{}")
 			a = s.start("new")
 			require.Equal(t, `COMPLETED "done"`, a.result("parent"))
 			a.Await("the reminder fires once", func() bool { return s.firings.Load() == 1 })

@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/observe"
-	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -156,8 +155,6 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 	case code == codes.ResourceExhausted, code == codes.FailedPrecondition:
 		// Only this instance has the problem, so it must not hold up the events of others for ever.
 		return fmt.Errorf("%w: %s", events.ErrInstance, status.Convert(cause).Message())
-	case capability.DeliveryKeys.Missing(cause), capability.RaiseOrStart.Missing(cause):
-		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", events.ErrBlocked)
 	}
 	d.block.outages.noteFailure()
 	if cause == nil || errors.Is(cause, engine.ErrNoWorker) || errors.Is(cause, placementclient.ErrNoPlacement) {

@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/matching"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
-	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
@@ -82,7 +81,7 @@ func (b *Block) hostedTypes() (types []actor.InternalType) {
 	role := b.standby.status.Load().Role
 	works := b.hasWorker || b.builtin.standsIn
 	if works || b.temporaryHost.active.Load() {
-		add(engine.WorkflowType(ns, appID), engine.RetentionType(ns, appID), engine.QueueType(ns, appID), b.sweeperType())
+		add(engine.WorkflowType(ns, appID), engine.RetentionType(ns, appID), engine.QueueType(ns, appID), engine.SweeperType(ns, appID))
 	}
 	if works || role == roleFinishing {
 		types = append(types, actor.InternalType{Name: b.activityType(), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b}})
@@ -94,20 +93,6 @@ func (b *Block) hostedTypes() (types []actor.InternalType) {
 		add(b.workerType())
 	}
 	return types
-}
-
-func (b *Block) sweeperType() string {
-	return capability.Sweeping.ActorType(b.o.Namespace, b.o.AppID)
-}
-
-// allHostSweeper implements engine.Options.AllSweep. A sidecar reports its types together, so counting the hosts is enough.
-func (b *Block) allHostSweeper(ctx context.Context) bool {
-	owners, err := b.o.Actors.Placement().Hosts(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID))
-	if err != nil {
-		return false
-	}
-	sweepers, err := b.o.Actors.Placement().Hosts(ctx, b.sweeperType())
-	return err == nil && len(sweepers) >= len(owners)
 }
 
 // Stop ends the work in the background. Call it after Leave, and before the state store is closed.

@@ -3,7 +3,6 @@ package workflow
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
-	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -76,11 +74,7 @@ func (b *Block) raiseOrStart(ctx context.Context, req *protos.RaiseEventRequest,
 		if full := b.checkQuota(ctx); full != nil && !b.isActive(ctx, req) {
 			return full
 		}
-		err := b.engine.RaiseOrStart(ctx, req, start, key)
-		if capability.RaiseOrStart.Missing(err) {
-			return fmt.Errorf("the instance %.200s belongs to a sidecar of an earlier release, which cannot start it with an event: upgrade all replicas of the app", req.GetInstanceId())
-		}
-		return err
+		return b.engine.RaiseOrStart(ctx, req, start, key)
 	})
 }
 

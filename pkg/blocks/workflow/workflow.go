@@ -217,7 +217,7 @@ func New(o Options) *Block {
 		Load:       o.Load,
 		Failures:   b.failurePolicy,
 		MaxRunning: b.maxRunning, LacksWorker: b.lacksWorker, Stopping: b.isStopping,
-		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
+		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
 	o.Symptoms.AddSource(b.stuckInstances)

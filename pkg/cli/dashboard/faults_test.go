@@ -15,7 +15,7 @@ import (
 )
 
 func TestTheListReadsAFailureOnceAndAdmitsWhatItCannotRead(t *testing.T) {
-	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	s, sidecar := newTestServer(t, Options{}), new(listingSidecar)
 	var reads atomic.Int32
 	register(t, s, 1, func(w http.ResponseWriter, r *http.Request) {
 		switch strings.TrimPrefix(r.URL.Path, workflowapi.Path) {

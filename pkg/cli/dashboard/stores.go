@@ -106,7 +106,7 @@ func listingNotice(err error, kind stores.Kind, instead string) error {
 	}
 	return &notice{
 		Icon: "info", Title: "This sidecar cannot list " + kind.Words().Item + "s",
-		Text: "It is of an older version, or its API lists deny the listing. " + instead + " To list them, restart the app with a sidecar of this dashboard's version.",
+		Text: "Its API lists deny the listing, or it is Dapr's sidecar. " + instead,
 	}
 }
 

@@ -69,7 +69,7 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 		"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"))...)}
 	page, err := withWorkflows(ctx, r, l.App, func(app *workflows.App) (workflowapi.Page, error) {
 		page, err := app.Page(ctx, q)
-		if err == nil && (len(q.Statuses) > 0 || page.Counts == nil) {
+		if err == nil && len(q.Statuses) > 0 {
 			page.Counts, err = attention.CountWorkflows(ctx, app, q, workflowapi.Statuses()...)
 		}
 		if err == nil && (page.Counts["STALLED"] > 0 || slices.Contains(q.Statuses, "FAILED")) {

@@ -139,7 +139,7 @@ func (w workflowCourse) StalledByError() bool {
 	return w.Status == "STALLED" && w.StallReason == workflowapi.StallFailure
 }
 
-// CanRetry reports whether a retry may move the instance. An older sidecar gives no remedy for a failed one, and cannot retry it.
+// CanRetry reports whether a retry may move the instance. A failed one has a remedy unless its history cannot be read.
 func (w workflowCourse) CanRetry() bool {
 	hasError := w.StalledByError() || w.Remedy.Remedy != ""
 	return hasError && w.RetryRefused == "" || w.Pauses()

@@ -21,29 +21,30 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
 
-// olderSidecar lists instances without counts. It refuses to change those whose ID begins with "stuck".
-type olderSidecar struct {
+// listingSidecar lists instances, and ignores their keys. It refuses to change those whose ID begins with "stuck".
+type listingSidecar struct {
 	mu        sync.Mutex
 	instances []workflowapi.Instance
 	changed   []string
 }
 
-func (o *olderSidecar) add(id, status string, created int64) {
+func (o *listingSidecar) add(id, status string, created int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.instances = append(o.instances, workflowapi.Instance{ID: id, Name: "order", Status: status, Created: time.Unix(created, 0)})
 }
 
-func (o *olderSidecar) serve(w http.ResponseWriter, r *http.Request) {
+func (o *listingSidecar) serve(w http.ResponseWriter, r *http.Request) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch target := strings.TrimPrefix(r.URL.Path, workflowapi.Path+"/"); {
 	case r.Method == http.MethodGet:
 		q, _ := workflowapi.ParseQuery(r.URL.Query())
-		var page workflowapi.Page
+		page := workflowapi.Page{Counts: map[string]int{}}
 		for _, i := range slices.Backward(o.instances) {
 			if (q.Statuses == nil || slices.Contains(q.Statuses, i.Status)) && (q.CreatedBefore.IsZero() || i.Created.Before(q.CreatedBefore)) {
 				page.Instances, page.Total = append(page.Instances, i), page.Total+1
+				page.Counts[i.Status]++
 			}
 		}
 		_ = json.NewEncoder(w).Encode(page)
@@ -56,7 +57,7 @@ func (o *olderSidecar) serve(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestBulkAction(t *testing.T) {
-	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	s, sidecar := newTestServer(t, Options{}), new(listingSidecar)
 	register(t, s, 1, sidecar.serve)
 	for i, id := range []string{"a", "stuck", "b"} {
 		sidecar.add(id, "FAILED", int64(10+i))
@@ -85,7 +86,7 @@ func TestBulkAction(t *testing.T) {
 }
 
 func TestBulkActionReachesContinuedInstances(t *testing.T) {
-	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	s, sidecar := newTestServer(t, Options{}), new(listingSidecar)
 	register(t, s, 1, sidecar.serve)
 	continueAsNew := func(n int, at int64) {
 		sidecar.mu.Lock()
@@ -107,7 +108,7 @@ func TestBulkActionReachesContinuedInstances(t *testing.T) {
 }
 
 func TestBulkTerminationEndsAParentBeforeItsChild(t *testing.T) {
-	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	s, sidecar := newTestServer(t, Options{}), new(listingSidecar)
 	register(t, s, 1, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/parent/terminate") {
 			time.Sleep(100 * time.Millisecond) // A request for the child would overtake this one.
@@ -204,7 +205,7 @@ func TestTheTimelineLinksToADetachedWorkflow(t *testing.T) {
 
 func TestBulkActionByKey(t *testing.T) {
 	const key = `<b>&"%ü`
-	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	s, sidecar := newTestServer(t, Options{}), new(listingSidecar)
 	register(t, s, 1, sidecar.serve)
 	sidecar.instances = []workflowapi.Instance{{ID: "a", Name: "order", Status: "FAILED", Key: key, Created: time.Unix(10, 0)}}
 	page := call(s, "/workflows?app=app-00&_wait=1&prefix=a&key="+url.QueryEscape(key), nil).Body.String()
@@ -219,7 +220,7 @@ func TestBulkActionByKey(t *testing.T) {
 }
 
 func TestTheListShowsThePlaceInAQueue(t *testing.T) {
-	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	s, sidecar := newTestServer(t, Options{}), new(listingSidecar)
 	register(t, s, 1, sidecar.serve)
 	place := &workflowapi.QueuePlace{Kind: workflowapi.QueueOfOrderingKey, Position: 2, Waiting: 7}
 	sidecar.instances = []workflowapi.Instance{{ID: "a", Status: "PENDING", OrderingKey: "<live>", Queue: place}}

@@ -12,7 +12,7 @@ import (
 )
 
 // KeyUsage returns the encryption keys of the sidecar's state stores. With count, the sidecar reads the app's rows, and
-// responds after at most 10 seconds with what it has found so far. One of an earlier release returns ErrNoRoute.
+// responds after at most 10 seconds with what it has found so far.
 func (c Client) KeyUsage(ctx context.Context, count bool) (stores []stateapi.StoreKeys, err error) {
 	path := fmt.Sprintf("%s?%s=%t", stateapi.KeyUsagePath, stateapi.CountParam, count)
 	_, err = c.call(ctx, request{method: http.MethodGet, path: path, group: "state", patient: count}, &stores)
@@ -20,7 +20,7 @@ func (c Client) KeyUsage(ctx context.Context, count bool) (stores []stateapi.Sto
 }
 
 // Reencrypt lets the sidecar re-encrypt its app's rows in one store, and calls report with the totals so far. It returns
-// nil once all rows were read. A sidecar of an earlier release returns ErrNoRoute.
+// nil once all rows were read.
 func (c Client) Reencrypt(ctx context.Context, r stateapi.ReencryptRequest, report func(stateapi.ReencryptTotals)) error {
 	body, err := json.Marshal(r)
 	if err != nil {

@@ -147,7 +147,7 @@ func (c Client) Stream(ctx context.Context, group, method, path string, body io.
 
 var errNoResponse = fmt.Errorf("the sidecar has not responded within %s", AnswerTimeout)
 
-// ErrNoRoute means that the sidecar is of an older version, or that its API lists deny a route.
+// ErrNoRoute means that the sidecar's API lists deny a route, or that the sidecar is Dapr's.
 var ErrNoRoute = errors.New("the sidecar does not have this route")
 
 // explain replaces a refusal whose fix is known.
@@ -160,7 +160,7 @@ func (r request) explain(refusal *refusalError) error {
 	case r.group == "" || !capability.OperatorRoutes.Missing(refusal.status) || fromBlock:
 		return refusal
 	}
-	return fmt.Errorf("%w: it is of an older version, or its API lists deny it (group %s)", ErrNoRoute, r.group)
+	return fmt.Errorf("%w: its API lists deny it (group %s), or it is Dapr's sidecar", ErrNoRoute, r.group)
 }
 
 // readRefusal reads an error response. The message is the sidecar's, or else the status and the start of the body.

@@ -7,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 )
 
-// Symptoms returns what keeps failing or stands still in the sidecar. One of an earlier release returns ErrNoRoute.
+// Symptoms returns what keeps failing or stands still in the sidecar. Dapr's sidecar causes ErrNoRoute.
 func (c Client) Symptoms(ctx context.Context) (r symptom.Report, err error) {
 	_, err = c.call(ctx, request{method: http.MethodGet, path: symptom.Path, group: "metadata"}, &r)
 	return r, err

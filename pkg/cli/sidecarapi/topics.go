@@ -46,7 +46,7 @@ func (c Client) UnsubscribeTopic(ctx context.Context, pubsub string, req topicap
 	return p, err
 }
 
-// DelayedTopics counts the delayed events of the app. A sidecar of an earlier release has none.
+// DelayedTopics counts the delayed events of the app.
 func (c Client) DelayedTopics(ctx context.Context, topic string) (l topicapi.Listing, err error) {
 	err = c.readTopics(ctx, "", url.Values{"topic": {topic}, "delayed": {"true"}}, &l)
 	return l, err

@@ -9,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 )
 
-// guardTargets appends the rule of capability.SubscriptionTargets to a Subscription that has a rule with a target, or
-// that of capability.SubscriptionStarts if it needs that. It returns other documents unchanged.
+// guardTargets appends the rule of capability.SubscriptionTargets to a Subscription that has a rule with a target.
+// It returns other documents unchanged.
 func guardTargets(document []byte) []byte {
 	var object map[string]any
 	if err := json.Unmarshal(document, &object); err != nil {
@@ -24,14 +24,7 @@ func guardTargets(document []byte) []byte {
 	if !hasTarget {
 		return document
 	}
-	guard := capability.SubscriptionTargets
-	for _, rule := range rules {
-		fields, _ := rule.(map[string]any)
-		if raised, _ := fields["raiseEvent"].(map[string]any); raised["orStart"] != nil {
-			guard = capability.SubscriptionStarts
-		}
-	}
-	rules = append(rules, map[string]any{"match": guard.Match, "path": "/"})
+	rules = append(rules, map[string]any{"match": capability.SubscriptionTargets.Match, "path": "/"})
 	_ = unstructured.SetNestedSlice(object, rules, "spec", "routes", "rules") // it has just been read from there
 	guarded, _ := json.Marshal(object)                                        // it has only what JSON had
 	return guarded

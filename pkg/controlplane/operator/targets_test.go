@@ -17,7 +17,7 @@ func TestSubscriptionsWithTargets(t *testing.T) {
 	withTarget := fmt.Appendf(nil, subscription, target)
 	require.JSONEq(t, fmt.Sprintf(subscription, target+`,{"match":"this_Subscription_needs_a_newer_sidecar","path":"/"}`), string(guardTargets(withTarget)))
 	const starting = `{"raiseEvent":{"name":"e","id":"event.id","orStart":{"name":"w"}}},` + target
-	require.JSONEq(t, fmt.Sprintf(subscription, starting+`,{"match":"this_Subscription_needs_a_sidecar_that_knows_orStart","path":"/"}`),
+	require.JSONEq(t, fmt.Sprintf(subscription, starting+`,{"match":"this_Subscription_needs_a_newer_sidecar","path":"/"}`),
 		string(guardTargets(fmt.Appendf(nil, subscription, starting))))
 
 	old, err := convertObject(withTarget, subscriptionV1)

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 func TestMetadataKeysNeverChange(t *testing.T) {
@@ -52,9 +51,6 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestOtherSignalsNeverChange(t *testing.T) {
-	assert.True(t, capability.DelayedEvents.Offered(topicapi.Listing{CanDelay: true}))
-	assert.False(t, capability.DelayedEvents.Offered(topicapi.Listing{}))
-	assert.Equal(t, "dapr.internal.prod.shop.sweeper", capability.Sweeping.ActorType("prod", "shop"))
 	assert.Equal(t, "ask", capability.Handover.Name)
 	assert.Equal(t, "runs", capability.RunningTurns.Name)
 	assert.Equal(t, "this_Subscription_needs_a_newer_sidecar", capability.SubscriptionTargets.Match)

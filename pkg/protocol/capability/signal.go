@@ -6,16 +6,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-
-	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 )
 
-// Origin says which program has a capability, and since which released commit. Since is "" until a release has it.
-type Origin struct{ Peer, Since string }
-
-// A Call is a capability whose gRPC calls an older peer refuses.
+// A Call is a capability whose gRPC calls a peer without it refuses.
 type Call struct {
-	Origin
 	refusals []codes.Code
 }
 
@@ -24,7 +18,6 @@ func (c Call) Missing(err error) bool { return slices.Contains(c.refusals, statu
 
 // Metadata is a capability that a peer announces in the metadata of a gRPC request or response.
 type Metadata struct {
-	Origin
 	// Key is in lower case.
 	Key string
 }
@@ -43,45 +36,24 @@ func (m Metadata) Value(md metadata.MD) (value string, ok bool) {
 	return "", false
 }
 
-// A Route is a capability whose HTTP requests an older peer refuses.
+// A Route is a capability whose HTTP requests a peer without it refuses.
 type Route struct {
-	Origin
 	refusals []int
 }
 
 // Missing reports whether the HTTP status of a response says that the peer lacks the capability.
 func (r Route) Missing(httpStatus int) bool { return slices.Contains(r.refusals, httpStatus) }
 
-// A Field is a capability that a peer announces in a field of a response.
-type Field[Response any] struct {
-	Origin
-	// Offered reports whether a response announces the capability.
-	Offered func(Response) bool
-}
-
-// A HostedType is a capability that a sidecar announces by hosting a reserved actor type, which placement's tables show.
-type HostedType struct {
-	Origin
-	kind string
-}
-
-// ActorType returns the type whose hosts are the sidecars of an app that have the capability.
-func (h HostedType) ActorType(namespace, appID string) string {
-	return reservedactor.Type(namespace, appID, h.kind)
-}
-
-// A Method is a capability that is a method of the actor type reservedactor.HandoverType. An older sidecar responds with
+// A Method is a capability that is a method of the actor type reservedactor.HandoverType. Dapr's sidecar responds with
 // an error, which the caller treats like any other failure.
 type Method struct {
-	Origin
 	// Name is the method's name on the wire.
 	Name string
 }
 
 // A Guard is a capability that a Subscription needs, where the operator cannot ask its receiver. The operator appends a
-// rule, which a sidecar with the capability removes. An older one cannot compile it, and ignores the Subscription.
+// rule, which a sidecar with the capability removes. Dapr's cannot compile it, and ignores the Subscription.
 type Guard struct {
-	Origin
 	// Match is the expression of the rule.
 	Match string
 }

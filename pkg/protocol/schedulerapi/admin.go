@@ -98,10 +98,8 @@ type Page struct {
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
 	// SchedulerID changes when the scheduler's data is created anew or restored. Only the first page for
-	// ListRequest.Export has it, and none of an older scheduler.
+	// ListRequest.Export has it.
 	SchedulerID string `json:"schedulerId,omitempty"`
-	// Deprecated: only an older scheduler sets Lineage. Compare SchedulerID.
-	Lineage string `json:"lineage,omitempty"`
 }
 
 // A DeleteRequest names jobs by their keys, and by prefixes of keys, which must not be empty.

@@ -41,7 +41,7 @@ const (
 	// BeginImportPath has no bodies. It marks the actor store, if the app has one, so that a sidecar which opens the
 	// store runs no actors, workflows or jobs. It can be repeated.
 	BeginImportPath = "/v1.0-alpha1/transfer/import/begin"
-	// FinishImportPath may take the export's Origin, for an actor store that remembers none. It binds the app's reminders
+	// FinishImportPath takes the export's Origin, for an actor store that remembers none. It binds the app's reminders
 	// to that store, lets the app recover its workflows, and removes the mark. It can be repeated.
 	FinishImportPath = "/v1.0-alpha1/transfer/import/finish"
 	// ImportStatusPath takes no body, and responds with an ImportStatus.

@@ -42,7 +42,7 @@ const (
 type Listing struct {
 	Subscriptions []Subscription `json:"subscriptions"`
 	Brokers       []Broker       `json:"brokers,omitempty"`
-	// CanDelay is set in the response about delayed events, except by sidecars of releases without them.
+	// CanDelay is set in the response about delayed events. The CLI of the previous release publishes none without it.
 	CanDelay bool `json:"canDelay,omitempty"`
 	// AppStopped is set in that respond by a sidecar of "dapr dashboard --kept", which neither publishes nor counts them.
 	AppStopped bool `json:"appStopped,omitempty"`

@@ -141,7 +141,7 @@ type Page struct {
 	Instances []Instance `json:"instances"`
 	// Total is how many instances match, on all pages.
 	Total int `json:"total"`
-	// Counts divides Total by status. It is nil if nothing matches, and in the response of an older sidecar.
+	// Counts divides Total by status. It is nil if nothing matches.
 	Counts map[string]int `json:"counts,omitempty"`
 	// Token continues the list in the next Query. It is empty at the end.
 	Token string `json:"token,omitempty"`

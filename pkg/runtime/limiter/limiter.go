@@ -27,8 +27,7 @@ import (
 )
 
 // tryTimeout is the timeout of the scheduler calls that should return at once: a non-blocking request for a permit, and
-// a refund. Without it, they would hang while the scheduler is down. An older scheduler also ignores that a request is
-// non-blocking, and waits for a free permit.
+// a refund. Without it, they would hang while the scheduler is down.
 const tryTimeout = time.Second
 
 // Started work counts against a rate limit for the limit's period plus a margin. The margin is marginPercent of the
@@ -92,8 +91,7 @@ func New(scheduler Scheduler, c clock.PassiveClock, log *slog.Logger) *Limiter {
 }
 
 // Close cancels the background calls to the scheduler. The scheduler still counts recently started work against the
-// shared rate limits until the period ends. An older scheduler forgets that work at once, because it counts a start
-// only while the call that reported the start is open.
+// shared rate limits until the period ends.
 func (l *Limiter) Close() { l.starts.stop() }
 
 // Acquire waits for a permit, first come, first served. For a shared limit, it also waits while the scheduler is down.

@@ -22,8 +22,8 @@ import (
 
 // scheduler is a model of the scheduler and its client. The real ones meet in the simulation and in test/workflows.
 type scheduler struct {
-	// older knows neither Try nor Lasts, and ofDapr no permits at all.
-	older, ofDapr bool
+	// ofDapr knows no permits.
+	ofDapr bool
 
 	mu      sync.Mutex
 	permits *semaphores.Set
@@ -51,7 +51,7 @@ func (s *scheduler) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (f
 	if s.ofDapr {
 		return nil, errors.ErrUnsupported
 	}
-	if !p.Try || s.older {
+	if !p.Try {
 		return permits.Acquire(ctx, p.Key, int(p.Limit))
 	}
 	release, until := permits.Try(p.Key, int(p.Limit))
@@ -63,7 +63,7 @@ func (s *scheduler) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (f
 
 func (s *scheduler) Hold(ctx context.Context, p schedulerapi.Permit) (func(), error) {
 	permits, stopped := s.current()
-	if p.Lasts > 0 && !s.older {
+	if p.Lasts > 0 {
 		permits.Keep(p.Key, p.Lasts)
 		return func() {}, nil
 	}
@@ -103,7 +103,7 @@ func start(t *testing.T, l *limiter.Limiter, limit limiter.Limit) time.Duration 
 func TestNoPeriodHasMoreStartsThanTheRate(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
-			s := (&scheduler{older: seed%2 == 1}).restart()
+			s := new(scheduler).restart()
 			limit := limiter.Limit{Key: "mail", Size: 1 + int(seed%7), Period: time.Second, Shared: true}
 			var mu sync.Mutex
 			var times []time.Time
@@ -165,7 +165,7 @@ func TestAnUnusedPermitCostsNoStart(t *testing.T) {
 }
 
 func TestTryNamesTheTimeOfTheNextStart(t *testing.T) {
-	for name, s := range map[string]*scheduler{"ours": {}, "older": {older: true}, "Dapr's": {ofDapr: true}} {
+	for name, s := range map[string]*scheduler{"ours": {}, "Dapr's": {ofDapr: true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				first, second := replica(t, s.restart()), replica(t, s)

@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -32,21 +31,10 @@ type starts struct {
 // announce tells the scheduler that one piece of work has started under the rate limit named key. The scheduler counts
 // the work against the limit for the given duration, even if ctx is cancelled after announce has returned.
 func (l *Limiter) announce(ctx context.Context, key string, lasts time.Duration) error {
-	// A current scheduler remembers that the work has started, and ends the Hold call immediately. An older scheduler
-	// counts the work against the rate limit only while the call is open, so the call must outlive ctx.
-	held, release := context.WithCancel(l.starts.life)
-	keep := context.AfterFunc(ctx, release)
-	lost, err := l.scheduler.Hold(held, schedulerapi.Permit{Key: key, Lasts: lasts})
-	if !keep() || err != nil {
-		release()
-		return cmp.Or(ctx.Err(), err)
-	}
-	go func() {
-		defer release()
-		defer time.AfterFunc(lasts, release).Stop()
-		lost()
-	}()
-	return nil
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // This frees the call, which the scheduler has ended.
+	_, err := l.scheduler.Hold(ctx, schedulerapi.Permit{Key: key, Lasts: lasts})
+	return err
 }
 
 // watch makes sure that a goroutine watches for a restart of the scheduler for at least the given duration. A restarted

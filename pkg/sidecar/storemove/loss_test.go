@@ -224,7 +224,7 @@ func TestOnlyTheAppConfirmsTheSchedulerOfAnImport(t *testing.T) {
 			require.Contains(t, match(), "other")
 
 			s.origin.Store(&stateapi.Origin{Since: s.origin.Load().Since, Imported: time.Now()})
-			s.transfer(stateapi.FinishImportPath, "")
+			s.transfer(stateapi.FinishImportPath, "{}")
 			require.Contains(t, match(), "restored")
 			want := "same"
 			if wrong {

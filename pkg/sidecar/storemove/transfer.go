@@ -155,8 +155,7 @@ func (t *Transfer) list(ctx context.Context, storeID string, q stateapi.EntriesQ
 		return page, err
 	}
 	match, err := t.match(ctx, stateapi.Origin{})
-	ofOtherStore := page.UnknownStore && !owner.Scoped // An older local service also sets it for a store that it has no note of.
-	page.UnknownStore = ofOtherStore || match.Relation.LacksEntries()
+	page.UnknownStore = page.UnknownStore || match.Relation.LacksEntries()
 	return page, err
 }
 
@@ -201,10 +200,8 @@ func (t *Transfer) begin(ctx context.Context) error {
 
 func (t *Transfer) serveFinish(w http.ResponseWriter, r *http.Request) error {
 	var exported stateapi.Origin
-	if r.ContentLength != 0 { // An older CLI sends no body.
-		if err := httpapi.DecodeJSON(r, &exported); err != nil {
-			return err
-		}
+	if err := httpapi.DecodeJSON(r, &exported); err != nil {
+		return err
 	}
 	return onActorStore(func(ctx context.Context) error { return t.finish(ctx, exported) })(w, r)
 }

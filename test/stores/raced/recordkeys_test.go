@@ -8,19 +8,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 func startedWithKey(name, key string, at int) []*protos.HistoryEvent {
@@ -174,30 +169,4 @@ func testKeysBesideOlderSidecars(t *testing.T, b *state.Block, indexed bool) { /
 	require.NoError(t, records.Commit(ctx, load("taken"), record.Change{}))
 	require.Equal(t, "[taken ended] 2", list(record.Query{}), "any commit restores the key")
 	require.Equal(t, "[taken idle ended] 3", list(record.Query{Reindex: true}))
-}
-
-// The instance "missed" is too old for the sample of a regular check, so only a comparison of all instances finds it.
-func TestADroppedKeyCausesAComparison(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := open(t, spec("state.sqlite", "v1", map[string]string{"connectionString": unsyncedSQLite(t), "actorStateStore": "true"}))
-		records, older := record.New(b, workflowType, record.Options{}), record.New(keyless{b}, workflowType, record.Options{})
-		ctx, stop := context.WithCancel(t.Context())
-		var keeper sync.WaitGroup
-		defer keeper.Wait()
-		defer stop()
-		require.NoError(t, older.Commit(ctx, record.Blank("missed"), record.Change{History: append(startedWithKey("order", "acme", -1), failed())}))
-		createBusy(t, records, 40)
-		keeper.Go(func() { records.KeepIndex(ctx, telemetry.Discard()) })
-		time.Sleep(time.Hour)
-		ids, _ := listedIDs(t, records, record.Query{Key: "acme"})
-		require.Empty(t, ids)
-
-		start := startedWithKey("order", "acme", 0)
-		start[0].Timestamp = timestamppb.Now()
-		require.NoError(t, older.Commit(ctx, record.Blank("taken"), record.Change{History: start}))
-		fail(t, records, "taken")
-		time.Sleep(6 * time.Minute)
-		ids, _ = listedIDs(t, records, record.Query{Key: "acme"})
-		require.ElementsMatch(t, []string{"missed", "taken"}, ids)
-	})
 }

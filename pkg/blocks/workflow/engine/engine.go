@@ -113,10 +113,6 @@ type Options struct {
 	// Retention returns how long an instance is kept after it has ended with a status. If it is nil or returns false,
 	// the instance stays until it is purged.
 	Retention func(protos.OrchestrationStatus) (time.Duration, bool)
-	// AllSweep reports whether each sidecar that owns instances of the app also hosts the type reservedactor.Sweeper, as those
-	// of earlier releases do not. Only then does one reminder protect all work of this sidecar. Set it if the engine is
-	// registered for that type. If it is nil, or Records has no index, each instance has its own reminders.
-	AllSweep func(context.Context) bool
 	// AwaitRedeliveries returns for how much longer brokers and the scheduler may repeat deliveries because of an outage,
 	// or 0. It is called before retention purges an instance with delivery keys, and must not block. It may be nil.
 	AwaitRedeliveries func() time.Duration
@@ -157,7 +153,7 @@ type Options struct {
 }
 
 // Engine runs the instances of one app that placement gives to this sidecar, and reaches all others. Register it as
-// the handler of WorkflowType, QueueType and RetentionType (see also Options.AllSweep), with host.Settings.Concurrent. It is safe
+// the handler of WorkflowType, QueueType, RetentionType and SweeperType, with host.Settings.Concurrent. It is safe
 // for concurrent use.
 //
 // The errors of its operations are gRPC statuses for what an instance refuses: NotFound, AlreadyExists,
@@ -242,7 +238,7 @@ func New(o Options) *Engine {
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	shared := remindersOf(reservedactor.Sweeper)
 	e.retention = retention.New(retention.Options{
-		Records: o.Records, Instances: e.retentionReminders, Shared: shared, MayShare: o.AllSweep != nil,
+		Records: o.Records, Instances: e.retentionReminders, Shared: shared,
 		Policy: o.Retention, Purge: e.purgeExpired, Warn: e.warnOfReminder, Clock: o.Clock, ExactTimes: o.ClockJumps,
 	})
 	e.recovery = recovery.New(e.ctx, recovery.Options{

@@ -112,8 +112,8 @@ type environment struct {
 	// cannotList is for a store without an index whose driver has no lists.
 	cannotList atomic.Bool
 
-	// noIndex is for the store, and oldReplica says that the app has a sidecar that knows only the reminders of single instances.
-	noIndex, oldReplica atomic.Bool
+	// noIndex is for the store.
+	noIndex atomic.Bool
 
 	// losesNextResponse makes the next call of an instance arrive again after a minute.
 	losesNextResponse atomic.Bool
@@ -234,7 +234,7 @@ func (env *environment) start() {
 	s.Engine = engine.New(engine.Options{
 		AppID: "shop", Records: record.New(s, workflowType, record.Options{}), Workers: s, Activities: s.runner, Actors: s, Placement: placement{s}, Scheduler: scheduler{s},
 		Log:    slog.New(slog.NewTextHandler(&env.log, nil)),
-		Access: env.policies, Lifecycle: s.publisher(), AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
+		Access: env.policies, Lifecycle: s.publisher(),
 		RecordsWaits:      env.recordsWaits.Load,
 		ReadsAllEvents:    func(string) bool { return env.readsAllEvents.Load() },
 		AwaitRedeliveries: env.awaitRedeliveries,
@@ -546,9 +546,6 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 		return nil, placementclient.ErrNoHost
 	case s.replaced.Load():
 		return s.env.current.Load().Call(ctx, c)
-	case s.env.oldReplica.Load() && c.Request != nil && c.Request.Header.Get("Dapr-Workflow-Sweep") != "":
-		// An older sidecar sends nothing for an instance that has ended, so no pass may rely on this call.
-		return new(app.Response), nil
 	}
 	c.Caller.AppID = "shop"
 	if s.env.beforeCall != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
@@ -163,27 +164,17 @@ func TestALostEventOrATerminationRefusesARetry(t *testing.T) {
 	}
 }
 
-func TestARetryFallsBackToTheCallOfAnOlderOwner(t *testing.T) {
-	for _, onFailure := range []string{"stall", "fail"} {
-		withSDK(t, goSDK, following("charge"), func(t *testing.T, env *environment) {
-			env.intercept = func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error) {
-				switch c.Request.Path {
-				case "Reopen":
-					return &app.Response{Status: int(codes.Unimplemented)}, nil
-				case "Retry":
-					return &app.Response{Status: int(codes.Aborted)}, nil
-				}
-				return deliver(ctx)
+func TestOnlyARequestThatSaysSoGivesUp(t *testing.T) {
+	withSDK(t, goSDK, following("charge"), func(t *testing.T, env *environment) {
+		env.afterOutage("w", "stall")
+		env.intercept = func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error) {
+			if c.Request.Path == "Retry" {
+				c.Request.Data = nil
 			}
-			env.afterOutage("w", onFailure)
-			_, err := env.engine().CheckRetry(t.Context(), "i")
-			require.ErrorContains(t, err, "too old")
-			done, err := env.engine().Reopen(t.Context(), "i", workflowapi.ActionRequest{})
-			if onFailure == "fail" {
-				require.ErrorContains(t, err, "too old")
-			} else {
-				assert.Equal(t, workflowapi.RefusedStillFails, done.Refused, err)
-			}
-		})
-	}
+			return deliver(ctx)
+		}
+		_, err := env.engine().Retry(t.Context(), "i", true)
+		assert.Equal(t, codes.Unimplemented, status.Code(err))
+		assert.Equal(t, "STALLED", env.status("i", time.Minute))
+	})
 }

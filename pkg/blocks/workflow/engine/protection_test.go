@@ -202,24 +202,6 @@ func TestACommitAfterTheScanIsFoundByTheSecond(t *testing.T) {
 	})
 }
 
-func TestInstancesHaveTheirOwnRemindersWhileAnOldReplicaRuns(t *testing.T) {
-	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
-		env.oldReplica.Store(true)
-		env.hold(2)
-		assert.Equal(t, []string{"0 recover", "1 recover"}, env.jobNames())
-
-		env.oldReplica.Store(false)
-		env.restart()
-		time.Sleep(3 * time.Second)
-		assert.Equal(t, []string{"recover-sidecar"}, env.jobNames())
-		env.oldReplica.Store(true)
-		env.restart()
-		time.Sleep(10 * time.Minute)
-		assert.Equal(t, []string{"0 recover", "1 recover", "recover-sidecar"}, env.jobNames())
-		assert.Equal(t, 6, env.runs("7"))
-	})
-}
-
 func keepFor(d time.Duration) func(protos.OrchestrationStatus) (time.Duration, bool) {
 	return func(protos.OrchestrationStatus) (time.Duration, bool) { return d, true }
 }

@@ -58,10 +58,6 @@ func (t recoveryTarget) Owns(actorType, id string) bool {
 	return t.e.opts.Actors.Owns(host.Actor{Type: actorType, ID: id})
 }
 
-func (t recoveryTarget) AllScan(ctx context.Context) bool {
-	return t.e.opts.AllSweep != nil && t.e.opts.AllSweep(ctx)
-}
-
 // serveRecover serves methodRecover. With onlyWork, it does not load an instance whose work is sent from here.
 func (e *Engine) serveRecover(ctx context.Context, id string, onlyWork bool) error {
 	switch {

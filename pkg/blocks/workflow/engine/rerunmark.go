@@ -68,8 +68,6 @@ func (e *Engine) markRerun(ctx context.Context, source record.Summary, id string
 	to := address{id: source.ID, expectation: expectation{execution: executionOf(source.Start)}}
 	err = e.call(ctx, to, methodMarkRerun, wrapperspb.Bytes(encoded), nil)
 	switch status.Code(err) {
-	case codes.Unimplemented: // An older owner cannot retry a failed instance either.
-		return nil
 	case codes.FailedPrecondition, codes.AlreadyExists, codes.NotFound:
 		return refusal{status.Convert(err)}
 	default:

@@ -60,8 +60,8 @@ const replayTimeout = 30 * time.Second
 // fails, and otherwise FailedPrecondition.
 func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (workflowapi.Retried, error) {
 	if giveUp {
-		res, err := e.callRetry(ctx, address{id: id}, methodRetry, wrapperspb.Bool(true))
-		return res.Retried, errOfOwner(id, err)
+		res, err := e.callRetry(ctx, address{id: id}, methodGiveUp, wrapperspb.Bool(true))
+		return res.Retried, err
 	}
 	done, err := e.Reopen(ctx, id, workflowapi.ActionRequest{})
 	if done.Refused != "" {
@@ -83,15 +83,6 @@ func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRe
 
 func (e *Engine) requestRetry(ctx context.Context, id string, req retry.Request) (workflowapi.Retried, error) {
 	res, err := retryOwner{e: e}.Call(ctx, "", id, req)
-	if status.Code(err) == codes.Unimplemented && !req.DryRun {
-		// An older owner can continue any instance but a failed one, for which it would recommend a rerun.
-		if s, _ := e.summary(ctx, id); s.Status != failed {
-			res, err = e.callRetry(ctx, address{id: id}, methodRetry, wrapperspb.Bool(false))
-		}
-		if status.Code(err) == codes.Aborted {
-			return workflowapi.Retried{Refused: workflowapi.RefusedStillFails, Message: status.Convert(err).Message()}, nil
-		}
-	}
 	if res.Refused == workflowapi.RefusedParent && !req.Alone {
 		// The child's own children may refuse too, so only a dry run can promise that.
 		forced, err := retryOwner{e: e}.Call(ctx, "", id, retry.Request{DryRun: true, Brief: req.Brief, Force: true, Alone: true})
@@ -104,14 +95,7 @@ func (e *Engine) requestRetry(ctx context.Context, id string, req retry.Request)
 	if res.Refused != "" {
 		res.Message = fmt.Sprintf("the workflow instance %s cannot be retried, because %s", id, res.Message)
 	}
-	return res.Retried, errOfOwner(id, err)
-}
-
-func errOfOwner(id string, err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return status.Errorf(codes.FailedPrecondition, "the sidecar that owns the workflow instance %s is too old to retry it: upgrade all replicas", id)
-	}
-	return err
+	return res.Retried, err
 }
 
 func (e *Engine) callRetry(ctx context.Context, to address, method string, body proto.Message) (res retry.Response, err error) {
@@ -286,11 +270,8 @@ func (e *Engine) findAwaited(ctx context.Context, req *protos.WorkflowRequest, a
 	})
 }
 
-// serveRetry serves methodRetry. Only an older sidecar calls it without giveUp.
-func (e *Engine) serveRetry(ctx context.Context, id string, giveUp bool) (proto.Message, error) {
-	if !giveUp {
-		return asJSON(e.Retry(ctx, id, false))
-	}
+// serveGiveUp serves methodGiveUp.
+func (e *Engine) serveGiveUp(ctx context.Context, id string) (proto.Message, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // After an error too, the request must stop counting for giveUpFor.
 	var done workflowapi.Retried

@@ -4,15 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
-	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -113,15 +110,7 @@ func (e *Engine) admit(ctx context.Context, gate record.Gate, m runqueue.Member)
 	}
 	var needsSlot wrapperspb.BoolValue
 	err := e.call(ctx, address{id: m.ID}, method, wrapperspb.UInt64(m.Ticket), &needsSlot)
-	if !capability.RunQueues.Missing(err) {
-		return needsSlot.GetValue(), err
-	}
-	// An older owner runs any instance that it loads. Its write drops the ticket, and it would never leave the queue.
-	if err := e.Recover(ctx, m.ID); err != nil && status.Code(err) != codes.NotFound {
-		return false, err
-	}
-	ticket, err := e.opts.Records.ActiveTicket(ctx, m.ID)
-	return ticket.ID == m.Ticket, err
+	return needsSlot.GetValue(), err
 }
 
 // serveAdmit serves methodAdmitOrdered and methodAdmitLimited. It returns once the stored ticket is past the gate.

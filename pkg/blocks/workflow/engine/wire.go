@@ -37,7 +37,7 @@ const (
 	methodRaiseOrStart = "RaiseOrStart"         // HistoryEvent that is a starting event, with a delivery key
 	methodWait         = "WaitForStatus"        // StringValue with a condition -> WorkflowState
 	methodRecover      = "Recover"
-	methodRetry        = "Retry"    // BoolValue that says whether to give up -> BytesValue with a workflowapi.Retried as JSON
+	methodGiveUp       = "Retry"    // BoolValue that is true -> BytesValue with a workflowapi.Retried as JSON
 	methodTroubles     = "Troubles" // -> BytesValue with JSON
 	// An older sidecar refuses this method too. It would ignore the delivery key.
 	methodAddOnce = "AddEventOnce" // HistoryEvent with a delivery key, which starts the instance or is raised at it -> StringValue with an Effect
@@ -88,6 +88,11 @@ func WorkflowType(namespace, appID string) string {
 // RetentionType returns the actor type whose reminders purge the instances of an app.
 func RetentionType(namespace, appID string) string {
 	return reservedactor.Type(namespace, appID, reservedactor.Retentioner)
+}
+
+// SweeperType returns the actor type whose reminders recover or purge many instances of an app at once.
+func SweeperType(namespace, appID string) string {
+	return reservedactor.Type(namespace, appID, reservedactor.Sweeper)
 }
 
 // address names an instance, and says what the caller expects of it.
@@ -299,9 +304,12 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		})
 	case methodRecover:
 		return nil, e.serveRecover(ctx, c.ID, expected.onlyWork)
-	case methodRetry:
+	case methodGiveUp:
 		return decodeAndServe(c, func(giveUp *wrapperspb.BoolValue) (proto.Message, error) {
-			return e.serveRetry(ctx, c.ID, giveUp.GetValue())
+			if !giveUp.GetValue() {
+				return nil, errNoMethod(c)
+			}
+			return e.serveGiveUp(ctx, c.ID)
 		})
 	case methodTroubles:
 		return e.serveTroubles(c.ID)

@@ -3,7 +3,6 @@ package record
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 )
@@ -19,16 +18,6 @@ func (s *Store) completeKey(ctx context.Context, id string, m *metadata) error {
 	summary, err := s.details(ctx, id, m)
 	m.key, m.knowsKey = summary.Key, err == nil
 	return err
-}
-
-// noteDroppedKey requests a comparison of all instances if an older sidecar has just written one with a key. That sidecar
-// has probably ended others, whose entries by key no commit will correct.
-func (w *writer) noteDroppedKey(before *metadata) {
-	isRecent := time.Since(toTime(before.updated)) < recheckAfter
-	if !before.knowsKey && w.in.meta.key != "" && isRecent {
-		w.upkeep.keysDropped.Store(true)
-		w.upkeep.request()
-	}
 }
 
 // prefixBatch is how many entries readByPrefix reads at once.

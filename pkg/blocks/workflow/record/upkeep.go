@@ -32,8 +32,6 @@ type upkeep struct {
 	written atomic.Uint64 // entries
 	foreign atomic.Bool   // a repair has met an instance whose writer has not kept the index
 	wrong   atomic.Int64  // the entries that a verification has marked, until KeepIndex has logged them
-	// keysDropped says that a commit has met an instance with a key whose last writer knew no keys.
-	keysDropped atomic.Bool
 	// sampled is where the next sample begins, or nil for the start of the list.
 	sampled atomic.Pointer[instanceindex.Position]
 
@@ -66,18 +64,16 @@ func (u *upkeep) noteWrong(entries int) {
 func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 	// This work is not the app's traffic: a list of the dashboard is enough to cause it.
 	ctx = symptom.MarkIntrospection(ctx)
-	var recheck, compare <-chan time.Time
+	var recheck <-chan time.Time
 	for failing := false; ; {
 		work := s.catchUpWholly
-		var fired *<-chan time.Time // the timer of the work, if it has one
+		isRecheck := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.upkeep.wanted:
 		case <-recheck:
-			work, fired = s.recheck, &recheck
-		case <-compare:
-			work, fired = s.compareAll, &compare
+			work, isRecheck = s.recheck, true
 		}
 		index, err := s.index(ctx)
 		if index != nil {
@@ -92,17 +88,14 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 			s.upkeep.request()
 		}
 		failing = err != nil
-		if failing && fired != nil { // The request repairs only the entries that are marked already.
-			*fired = time.After(recheckAfter)
+		if failing && isRecheck { // The request repairs only the entries that are marked already.
+			recheck = time.After(recheckAfter)
 		}
 		if n := s.upkeep.wrong.Swap(0); n > 0 {
 			log.Warn("the index of workflow instances disagreed with the state store, as it does after a restore or beside older sidecars, and is repaired from the stored instances", "instances", n)
 		}
 		if s.upkeep.foreign.Swap(false) && s.missesWrites() {
 			recheck = time.After(recheckAfter)
-		}
-		if s.upkeep.keysDropped.Swap(false) {
-			compare = time.After(recheckAfter)
 		}
 		backoff.Sleep(ctx, pause)
 	}
@@ -131,14 +124,6 @@ func (s *Store) reindex(ctx context.Context) error {
 		s.upkeep.request()
 	}
 	return nil
-}
-
-// compareAll compares all instances with their entries, and repairs those that differ.
-func (s *Store) compareAll(ctx context.Context, index instanceindex.Index) error {
-	if err := beginComparison(ctx, index); err != nil {
-		return err
-	}
-	return s.catchUpWholly(ctx, index)
 }
 
 func beginComparison(ctx context.Context, index instanceindex.Index) error {

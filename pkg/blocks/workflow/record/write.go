@@ -222,7 +222,6 @@ func (w *writer) indexHas(entry instanceindex.Entry) bool {
 	if err != nil {
 		return false
 	}
-	w.noteDroppedKey(&before)
 	return before.entry() == entry
 }
 

@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 )
 
-// sidecar is the engine and the scheduler of a controller. Its replicas do not all scan, so each protected instance
-// gets a reminder of its own.
+// sidecar is the engine and the scheduler of a controller. Its store has no index, so each protected instance gets a
+// reminder of its own.
 type sidecar struct {
 	Scheduler
 
@@ -24,11 +26,10 @@ type sidecar struct {
 	reconciled []string
 }
 
-func (*sidecar) Resync() []string             { return nil }
-func (*sidecar) Report(_, _ string, _ error)  {}
-func (*sidecar) Owns(_, _ string) bool        { return true }
-func (*sidecar) Stalled() map[string]bool     { return nil }
-func (*sidecar) AllScan(context.Context) bool { return false }
+func (*sidecar) Resync() []string            { return nil }
+func (*sidecar) Report(_, _ string, _ error) {}
+func (*sidecar) Owns(_, _ string) bool       { return true }
+func (*sidecar) Stalled() map[string]bool    { return nil }
 
 func (s *sidecar) ReconcileInstance(_ context.Context, id string, full bool) error {
 	s.mu.Lock()
@@ -68,11 +69,15 @@ func (s *sidecar) reconciledInstances() []string {
 	return slices.Clone(s.reconciled)
 }
 
+type plainStore struct{ record.Backend }
+
+func (plainStore) ActorStore() (state.ActorStore, error) { return state.ActorStore{}, nil }
+
 func startController(t *testing.T) (*Controller, *sidecar) {
 	t.Helper()
 	s := new(sidecar)
 	client := ReminderClient{Scheduler: s}
-	c := New(t.Context(), Options{Engine: s, Instances: client, Shared: client, Log: slog.New(slog.DiscardHandler)})
+	c := New(t.Context(), Options{Engine: s, Records: record.New(plainStore{}, "", record.Options{}), Instances: client, Shared: client, Log: slog.New(slog.DiscardHandler)})
 	t.Cleanup(c.Close)
 	return c, s
 }

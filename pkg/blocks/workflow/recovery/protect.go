@@ -66,13 +66,11 @@ func (c *Controller) Protects(id string) bool {
 // "".
 //
 // The shared reminder saves calls to the scheduler, but its receiver must scan the store for the instances. So an
-// instance gets its own reminder if the store has no index to make that scan fast, if some replica is too old to scan,
-// or if the instance already has one (hasOwn). If the scheduler is full and a scan is possible, the shared reminder is
-// the fallback.
+// instance gets its own reminder if the store has no index to make that scan fast, or if the instance already has one
+// (hasOwn). If the scheduler is full and a scan is possible, the shared reminder is the fallback.
 func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool) (name string, _ error) {
-	allScan := c.o.Engine.AllScan(ctx)
-	if hasOwn || !allScan || !c.o.Records.Indexed() {
-		own := Reminder{ActorID: id, Name: randomName(ownPrefix), Every: Interval, Optional: allScan && c.o.Records.Scannable()}
+	if hasOwn || !c.o.Records.Indexed() {
+		own := Reminder{ActorID: id, Name: randomName(ownPrefix), Every: Interval, Optional: c.o.Records.Scannable()}
 		if err := c.o.Instances.Create(ctx, own); !errors.Is(err, ErrNoRoom) {
 			return own.Name, err
 		}

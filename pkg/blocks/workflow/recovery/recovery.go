@@ -20,7 +20,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
@@ -49,10 +48,6 @@ type Engine interface {
 	Report(task, id string, err error)
 	// Owns reports whether placement gives an actor to this sidecar. It must not block or call the controller.
 	Owns(actorType, id string) bool
-	// AllScan reports whether every replica of the app supports crash recovery with one reminder per sidecar, whose
-	// receiver scans the store for the dead sidecar's instances. Older releases do not, so while one of them runs, each
-	// instance needs a recovery reminder of its own.
-	AllScan(ctx context.Context) bool
 }
 
 // Options configure a Controller. All are required.
@@ -145,13 +140,6 @@ func (c *Controller) run(ctx context.Context, t task) error {
 	defer cancel()
 	if t.kind == deleteReminder {
 		return c.o.Instances.Delete(ctx, t.id, t.reminder)
-	}
-	mayBeOlderSidecar := !c.owns(t.id) && !c.o.Engine.AllScan(ctx)
-	if t.kind == reconcile && mayBeOlderSidecar {
-		// The sidecar that owns the instance may run an older release. If asked directly, such a sidecar would not
-		// resend the pending messages of an ended instance, such as a child's result for its parent. It does so only
-		// when a recovery reminder fires, so create one that is due immediately.
-		return c.o.Instances.Create(ctx, Reminder{ActorID: t.id, Name: randomName(reservedactor.RecoveryPrefix), Due: c.o.Clock.Now()})
 	}
 	return c.o.Engine.ReconcileInstance(ctx, t.id, t.kind == reconcileFully)
 }

@@ -61,8 +61,6 @@ type Options struct {
 	Records *record.Store
 	// Instances has the reminders of single instances, and Shared those of the whole app.
 	Instances, Shared recovery.ReminderClient
-	// MayShare is false if the engine does not receive the firings of Shared.
-	MayShare bool
 	// Policy returns how long an instance is kept after it has ended with a status, or false for ever.
 	Policy func(protos.OrchestrationStatus) (time.Duration, bool)
 	// Purge has the owner of an instance purge an execution that has ended, or any if that is empty. It returns nil if
@@ -89,8 +87,6 @@ type Purger struct {
 // New returns a Purger.
 func New(o Options) *Purger { return &Purger{o: o, firing: semaphore.NewWeighted(1)} }
 
-func (p *Purger) usesIndex() bool { return p.o.MayShare && p.o.Records.Indexed() }
-
 // Expiry returns when an instance with an ExecutionCompleted is to be purged, or the zero time for never. least
 // replaces a shorter retention.
 func (p *Purger) Expiry(ended *protos.HistoryEvent, least time.Duration) time.Time {
@@ -108,7 +104,7 @@ func (p *Purger) Expiry(ended *protos.HistoryEvent, least time.Duration) time.Ti
 // Schedule makes sure that a reminder purges an execution that the next commit ends. Pass its result to AfterCommit.
 func (p *Purger) Schedule(ctx context.Context, id, execution string, expires time.Time) (shared time.Time, _ error) {
 	now := p.o.Clock.Now()
-	if p.usesIndex() {
+	if p.o.Records.Indexed() {
 		afterCommit := now.Add(min(expires.Sub(now)/2, callTimeout))
 		due := expires
 		if expires.Sub(now) > 2*callTimeout {
@@ -118,7 +114,7 @@ func (p *Purger) Schedule(ctx context.Context, id, execution string, expires tim
 		return p.ensureShared(ctx, afterCommit, expires, due)
 	}
 	data, _ := anypb.New(wrapperspb.String(execution)) // The ID came from a valid message, so it can be encoded.
-	own := recovery.Reminder{ActorID: id, Name: ownName, Due: expires, Data: data, Optional: p.o.MayShare && p.o.Records.Scannable()}
+	own := recovery.Reminder{ActorID: id, Name: ownName, Due: expires, Data: data, Optional: p.o.Records.Scannable()}
 	if err := p.o.Instances.Create(ctx, own); !errors.Is(err, recovery.ErrNoRoom) {
 		return time.Time{}, err
 	}
@@ -140,7 +136,7 @@ func (p *Purger) AfterCommit(ctx context.Context, shared time.Time) {
 
 // Reschedule is Schedule for an instance whose expiry is stored already. changed says that it had another one.
 func (p *Purger) Reschedule(ctx context.Context, id, execution string, expires time.Time, changed bool) error {
-	if !p.usesIndex() {
+	if !p.o.Records.Indexed() {
 		_, err := p.Schedule(ctx, id, execution, expires)
 		return err
 	}
@@ -154,7 +150,7 @@ func (p *Purger) Reschedule(ctx context.Context, id, execution string, expires t
 // IsScheduled reports whether a reminder exists for a stored expiry. With an index, one reminder covers all later
 // expiries, so IsScheduled creates it if it is missing.
 func (p *Purger) IsScheduled(ctx context.Context, s record.Summary) (bool, error) {
-	if p.usesIndex() {
+	if p.o.Records.Indexed() {
 		_, err := p.ensureShared(ctx, time.Time{}, s.Expires, s.Expires)
 		return true, err
 	}
@@ -249,7 +245,7 @@ func (p *Purger) HandleShared(ctx context.Context, due time.Time) error {
 	if err := cmp.Or(listErr, ctx.Err()); err != nil {
 		return err
 	}
-	if !p.usesIndex() {
+	if !p.o.Records.Indexed() {
 		// The later instances have other reminders.
 		next = time.Time{}
 	}

@@ -19,7 +19,7 @@ type File struct {
 
 // Files returns a page of the files whose names begin with prefix, and the token of the next page, which is "" after
 // the last. It calls warn with the description of each thing that the store has but cannot list, such as a damaged file.
-// The error wraps sidecarapi.ErrNoRoute if the sidecar is too old.
+// The error wraps sidecarapi.ErrNoRoute if the sidecar lacks the route.
 func (s Store) Files(ctx context.Context, prefix string, page Page, warn func(string)) (files []File, next string, err error) {
 	query := url.Values{"prefix": {prefix}, "continuationToken": {page.Token}}
 	if page.Size > 0 {

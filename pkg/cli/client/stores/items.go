@@ -35,7 +35,7 @@ func (s Store) itemsPath(collection string, segments ...string) string {
 }
 
 // Items returns a page of whole items, and the token of the next page, which is "" after the last. The error wraps
-// sidecarapi.ErrNoRoute if the sidecar is too old.
+// sidecarapi.ErrNoRoute if the sidecar lacks the route.
 func (s Store) Items(ctx context.Context, collection string, page Page) (found []Item, next string, err error) {
 	var out struct {
 		items

@@ -116,5 +116,5 @@ func (s Store) explainListing(err error) error {
 	if !errors.Is(err, sidecarapi.ErrNoRoute) {
 		return err
 	}
-	return fmt.Errorf("cannot list %ss: %w. Restart the app with a sidecar of this CLI's version, which opens the same data", s.Kind.Words().Item, err)
+	return fmt.Errorf("cannot list %ss: %w. Allow that group, or restart the app with this CLI's sidecar, which opens the same data", s.Kind.Words().Item, err)
 }

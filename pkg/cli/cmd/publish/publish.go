@@ -4,9 +4,6 @@ package publish
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,10 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
 // NewCmdPublish returns the command "dapr publish".
@@ -86,9 +81,6 @@ type and data, it is published as it is.`,
 					return err
 				}
 			}
-			if err := checkSidecar(cmd, client, event); err != nil {
-				return err
-			}
 			if err := client.Publish(cmd.Context(), event, call.Data); err != nil {
 				return err
 			}
@@ -142,11 +134,7 @@ func addDelay(cmd *cobra.Command, event *sidecarapi.Event, now time.Time) (delay
 		if event.Metadata == nil {
 			event.Metadata = make(map[string]string)
 		}
-		value := cmd.Flag(flag).Value.String()
-		if name == delayedevent.After {
-			value = spelling.GoDuration(value) // for an older sidecar
-		}
-		event.Metadata[name] = value
+		event.Metadata[name] = cmd.Flag(flag).Value.String()
 		fromFlags = true
 	}
 	r, err := delayedevent.Parse(event.Metadata, now)
@@ -154,16 +142,4 @@ func addDelay(cmd *cobra.Command, event *sidecarapi.Event, now time.Time) (delay
 		return r, cmdutil.FlagErrorf("%w", err)
 	}
 	return r, nil
-}
-
-// checkSidecar keeps the flags for a delayed event from a sidecar of an earlier release, which would publish at once.
-func checkSidecar(cmd *cobra.Command, client sidecarapi.Client, event sidecarapi.Event) error {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(delayFlags)), cmd.Flags().Changed) {
-		return nil
-	}
-	l, err := client.DelayedTopics(cmd.Context(), event.Topic)
-	if err == nil && !capability.DelayedEvents.Offered(l) { // the Configuration may deny this route, and still allow publishing
-		return errors.New("the app's sidecar is of a release without delayed events, and would publish at once: restart the app with this release")
-	}
-	return nil
 }

@@ -80,7 +80,7 @@ func TestExportFromSidecarWithoutListings(t *testing.T) {
 	for _, kind := range []string{"search", "vector", "binarystore"} {
 		_, errOut, code := p.run(kind, "export", "-s", "s", "-o", path)
 		require.Equal(t, exitFailure, code)
-		require.Regexp(t, `cannot list \w+: .* older version.* Restart the app with a sidecar of this CLI's version`, errOut)
+		require.Regexp(t, `cannot list \w+: .* API lists deny it.* Allow that group, or restart the app with this CLI's sidecar`, errOut)
 	}
 	kept, err := os.ReadFile(path)
 	require.NoError(t, err)

@@ -98,8 +98,7 @@ func failureOf(a Inactive) error {
 }
 
 func isUp(ctx context.Context, i instances.Instance) bool {
-	_, isRecorded := i.Extended[HistoryKey] // the runs of older releases have no history
-	if isRecorded && !HistoryOf(i).Up {
+	if !HistoryOf(i).Up {
 		return false
 	}
 	ready, _, _ := sidecarapi.Of(i).Health(ctx)

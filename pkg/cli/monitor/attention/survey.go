@@ -137,18 +137,7 @@ func describeNewest(ctx context.Context, app *workflows.App, i *workflowapi.Inst
 func CountWorkflows(ctx context.Context, app *workflows.App, q workflowapi.Query, statuses ...string) (map[string]int, error) {
 	q.Statuses, q.Limit, q.Token = statuses, 1, ""
 	page, err := app.Page(ctx, q)
-	if err != nil || page.Counts != nil || page.Total == 0 {
-		return page.Counts, err
-	}
-	counts := map[string]int{}
-	for _, status := range statuses { // an older sidecar has only totals
-		q.Statuses = []string{status}
-		if page, err = app.Page(ctx, q); err != nil {
-			return nil, err
-		}
-		counts[status] = page.Total
-	}
-	return counts, nil
+	return page.Counts, err
 }
 
 // HasDeadLetters reports whether a subscriber is known to have any.
