@@ -15,9 +15,6 @@ import (
 
 func TestTheDefaultStoreServesActors(t *testing.T) {
 	t.Parallel()
-	if *record == firstRelease {
-		return
-	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/dapr/config", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"entities":["cart"]}`) })
 	mux.HandleFunc("/actors/", func(http.ResponseWriter, *http.Request) {})

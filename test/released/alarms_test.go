@@ -161,9 +161,6 @@ func (a *durableApp) startLastingInstances() {
 
 func TestAlarmsFire(t *testing.T) {
 	t.Parallel()
-	if !afterFourthRelease() {
-		return
-	}
 	if *record != "" {
 		writeAlarms(t)
 	}

@@ -122,9 +122,6 @@ func writeAttempts(t *testing.T) {
 
 func TestAttemptsAndBacklogsOpenWhole(t *testing.T) {
 	t.Parallel()
-	if !afterSeventhRelease() {
-		return
-	}
 	if *record != "" {
 		writeAttempts(t)
 	}

@@ -46,9 +46,7 @@ func writeContent(t *testing.T) {
 	s.writeFiles()
 	s.writeDocuments("searchstore")
 	s.writeVectors("vectorstore")
-	if afterFifthRelease() {
-		m.writeExports()
-	}
+	m.writeExports()
 	s.stop()
 
 	database := servers.Postgres(t)
@@ -56,9 +54,7 @@ func writeContent(t *testing.T) {
 	s.writeDocuments(serverStore)
 	s.stop()
 	m.dumpPostgres(database, postgresDump, "dapr_search_documents")
-	if afterFifthRelease() {
-		require.Contains(t, m.read(postgresDump), "INSERT INTO public.dapr_search_pages", "the fixture has an inverted index")
-	}
+	require.Contains(t, m.read(postgresDump), "INSERT INTO public.dapr_search_pages", "the fixture has an inverted index")
 
 	database = servers.PGVector(t)
 	s = m.runOnServer("vector.postgresql", database)
@@ -76,9 +72,6 @@ func writeContent(t *testing.T) {
 // Each store is read, then changed, and read again after a restart.
 func TestFilesDocumentsAndVectorsOpenWhole(t *testing.T) {
 	t.Parallel()
-	if !afterFourthRelease() {
-		return
-	}
 	if *record != "" {
 		writeContent(t)
 	}
@@ -96,9 +89,7 @@ func TestFilesDocumentsAndVectorsOpenWhole(t *testing.T) {
 			s.checkChangedVectors("vectorstore")
 		})
 	})
-	if afterFifthRelease() {
-		t.Run("exports", testExports)
-	}
+	t.Run("exports", testExports)
 	for kind, store := range map[string]struct {
 		start         func(testing.TB) string
 		dump          string

@@ -24,9 +24,7 @@ func TestStoredDataOpensWhole(t *testing.T) {
 	if *record != "" {
 		writeData(t)
 	}
-	if *record != firstRelease { // its embedded Redis does not pass this test
-		eachFixture(t, homeFixture, checkData)
-	}
+	eachFixture(t, homeFixture, checkData)
 }
 
 func checkData(m *machine) {

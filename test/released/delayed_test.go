@@ -64,9 +64,6 @@ func writeDelayed(t *testing.T) {
 
 func TestDelayedEventsArePublished(t *testing.T) {
 	t.Parallel()
-	if !afterThirdRelease() {
-		return
-	}
 	if *record != "" {
 		writeDelayed(t)
 	}

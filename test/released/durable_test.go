@@ -128,9 +128,7 @@ func writeDurable(t *testing.T) {
 		a.begin()
 		responses[a.id] = a.lasting()
 	}
-	if afterSecondRelease() {
-		m.writeNotes(schedulers)
-	}
+	m.writeNotes(schedulers)
 	m.output("dapr", "scheduler", "export", "--output-file", "jobs.backup")
 	stop()
 	require.Less(t, time.Since(began), delay(), "timers may have fired: record on a machine that is less busy")
@@ -143,9 +141,6 @@ func writeDurable(t *testing.T) {
 
 func TestUnfinishedWorkGoesOn(t *testing.T) {
 	t.Parallel()
-	if *record == firstRelease {
-		return
-	}
 	if *record != "" {
 		writeDurable(t)
 	}
@@ -254,13 +249,11 @@ func durableOutput(m *machine) (all []string) {
 		"scheduler get app/shop/later", "scheduler list --filter app", "actor list", "actor state shop 1", "actor reminders shop", "workflow list",
 		"workflow history parent", "workflow explain event", "topics", "topics peek orders --dead-letters", "topics replay orders",
 	}
-	if afterSecondRelease() {
-		a.call(http.MethodPut, "/v1.0/actors/shop/1/timers/later", `{"dueTime":"1h","period":"1h","ttl":"9h","callback":"add","data":"tea"}`)
-		paths = append(paths, "/v1.0/actors/shop/1/timers/later", "/v1.0/actors/shop/1/timers", "/v1.0/actors/shop/1/reminders")
-		commands = append([]string{"topics purge orders a --dead-letters --yes"}, commands...) // the replay leaves none
-		commands = append(commands, "jobs get app/shop/later", "actor invoke shop 1 total", "actor deactivate shop 1",
-			"state set k 1 --ttl 1h", "state get k", "state list k", "state delete k", "invoke --app-id shop --method dapr/config --verb GET")
-	}
+	a.call(http.MethodPut, "/v1.0/actors/shop/1/timers/later", `{"dueTime":"1h","period":"1h","ttl":"9h","callback":"add","data":"tea"}`)
+	paths = append(paths, "/v1.0/actors/shop/1/timers/later", "/v1.0/actors/shop/1/timers", "/v1.0/actors/shop/1/reminders")
+	commands = append([]string{"topics purge orders a --dead-letters --yes"}, commands...) // the replay leaves none
+	commands = append(commands, "jobs get app/shop/later", "actor invoke shop 1 total", "actor deactivate shop 1",
+		"state set k 1 --ttl 1h", "state get k", "state list k", "state delete k", "invoke --app-id shop --method dapr/config --verb GET")
 	for _, path := range paths {
 		all = append(all, m.fieldsOf("GET "+path, a.call(http.MethodGet, path, "").body)...)
 	}

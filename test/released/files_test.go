@@ -42,9 +42,7 @@ func (s *sidecar) checkAndChangeFiles() {
 		assert.True(s.t, got == want, "%s has %d bytes, and begins with %.20q", name, len(got), got) //nolint:testifylint // Equal would print the large file
 		assert.Equal(s.t, http.StatusConflict, s.try(http.MethodPost, files+name, "new").status, name)
 	}
-	if afterFifthRelease() {
-		s.checkListings()
-	}
+	s.checkListings()
 	assert.Equal(s.t, "of Ann", s.call(http.MethodGet, files+"binarystore/tenants/ann/notes/today.txt", "").body)
 	assert.Equal(s.t, http.StatusNotFound, s.try(http.MethodGet, files+"binarystore/deleted", "").status)
 	s.call(http.MethodPut, files+"binarystore/notes/today.txt", "buy coffee")

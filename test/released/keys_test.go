@@ -88,9 +88,6 @@ func (a *durableApp) actor() string { return "/v1.0/actors/" + a.id + "/1" }
 // The apps start without the rule for keys, so that each key that a list finds is a stored one.
 func TestKeysAndEncryptedRowsOpenWhole(t *testing.T) {
 	t.Parallel()
-	if !afterFifthRelease() {
-		return
-	}
 	if *record != "" {
 		writeKeys(t)
 	}

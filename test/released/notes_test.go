@@ -74,12 +74,9 @@ func (m *machine) writeNotes(schedulers map[string]*grpc.ClientConn) {
 // checkNotes checks that a scheduler takes the data of a fixture neither for new nor for lost. The app's sidecar must
 // not run, because it would recover and write its note again.
 func (m *machine) checkNotes(appID string, scheduler *grpc.ClientConn) {
-	if !afterSecondRelease() {
-		return
-	}
 	var released map[string]recoveryState
 	text, err := os.ReadFile(m.path(notesFile))
-	if !errors.Is(err, fs.ErrNotExist) { // the data of secondRelease has no notes, and must not get any
+	if !errors.Is(err, fs.ErrNotExist) { // the oldest data has no notes, and must not get any
 		require.NoError(m.t, err)
 		require.NoError(m.t, json.Unmarshal(text, &released))
 	}

@@ -111,9 +111,6 @@ func (a *durableApp) awaitFailed(prefix string) string {
 
 func TestQueuesAndFailedRunsOpenWhole(t *testing.T) {
 	t.Parallel()
-	if !afterSixthRelease() {
-		return
-	}
 	if *record != "" {
 		writeQueues(t)
 	}

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Records what a released commit serves and stores, and runs the tests against its programs.
+# Records what a new release serves and stores, and runs the tests against its programs.
 #
 #   test/released/record.sh COMMIT [FOLDER]
 #
 # FOLDER has the programs of the commit, as "make build" writes them. Without it, the script builds them.
 # It replaces testdata/COMMIT, and adds to the lists in testdata.
-# Run it for a new release or to record more, never to make a failing test pass.
+# Run it only for the newest release, which has all that the tests request, and never to make a failing test pass.
 set -eu
-commit=${1:?name a released commit, such as cb4fee02}
+commit=${1:?name the commit of the newest release}
 shift
 here=$(cd "$(dirname "$0")" && pwd)
 source=$(mktemp -d)

@@ -84,9 +84,6 @@ func recordedServer() http.Handler {
 
 func TestRecordingsAreReplayed(t *testing.T) {
 	t.Parallel()
-	if !afterThirdRelease() {
-		return
-	}
 	if *record != "" {
 		m := newMachine(t)
 		m.write("weather.sh", weatherServer)

@@ -38,12 +38,8 @@ var sharedFlag = regexp.MustCompile("\\[`(--[a-z-]+)`\\]\\(#([a-z-]+)\\)")
 func flagVariables(m *machine) (all []string) {
 	type flagInGroup struct{ name, anchor string }
 	shared, anchor := make(map[flagInGroup][]string), ""
-	hasColumn := strings.Contains(m.referencePage("cli"), "| default | environment |") // as in the first releases
 	variablesIn := func(row string) []string {
-		switch {
-		case hasColumn:
-			return namesIn(row, 3)
-		case strings.Contains(row, "`† |"):
+		if strings.Contains(row, "`† |") {
 			return nil
 		}
 		name := strings.TrimPrefix(namesIn(row, 1)[0], "--")

@@ -32,7 +32,7 @@ import (
 )
 
 var (
-	record = flag.String("record", "", "write testdata for this commit first; see record.sh")
+	record = flag.String("record", "", "write testdata for this new release first; see record.sh")
 	given  = flag.String("programs", "", "directory of the programs under test (default: build them)")
 	source = flag.String("source", "../..", "root of their source")
 )
@@ -40,42 +40,9 @@ var (
 const (
 	// firstRelease has no jobs, actors or workflows.
 	firstRelease = "0c7786f"
-	// secondRelease has no saved histories, stalls by onCodeMismatch, notes of the scheduler, store ids or mocks.
-	secondRelease = "718692ba"
-	// thirdRelease has no index of instances, delayed events, jobs that start workflows, actors on Redis Cluster or recordings.
-	thirdRelease = "3742e113"
-	// fourthRelease has no alarms of workflows, symptoms, or stores of files, text and vectors.
-	fourthRelease = "de52dc09"
-	// fifthRelease has no inverted index, lists or exports of stores, keys of instances, raise-or-start or encrypted actor state.
+	// fifthRelease has no exports of stores.
 	fifthRelease = "cf984108"
-	// sixthRelease has no exports or re-encryption of state, queues of instances, or failed runs.
-	sixthRelease = "9aea5319"
-	// seventhRelease has no attempts of activities, backlogs, IDs of tables, live exports, or scheduler on PostgreSQL.
-	seventhRelease = "74165404"
-	// eighthRelease has no retries of failed instances, revoked roots, or jobs of cron bindings.
-	eighthRelease = "cb4fee02"
 )
-
-// afterSecondRelease reports whether the programs under test are newer than secondRelease.
-func afterSecondRelease() bool { return *record != firstRelease && *record != secondRelease }
-
-// afterThirdRelease reports whether the programs under test are newer than thirdRelease.
-func afterThirdRelease() bool { return afterSecondRelease() && *record != thirdRelease }
-
-// afterFourthRelease reports whether the programs under test are newer than fourthRelease.
-func afterFourthRelease() bool { return afterThirdRelease() && *record != fourthRelease }
-
-// afterFifthRelease reports whether the programs under test are newer than fifthRelease.
-func afterFifthRelease() bool { return afterFourthRelease() && *record != fifthRelease }
-
-// afterSixthRelease reports whether the programs under test are newer than sixthRelease.
-func afterSixthRelease() bool { return afterFifthRelease() && *record != sixthRelease }
-
-// afterSeventhRelease reports whether the programs under test are newer than seventhRelease.
-func afterSeventhRelease() bool { return afterSixthRelease() && *record != seventhRelease }
-
-// afterEighthRelease reports whether the programs under test are newer than eighthRelease.
-func afterEighthRelease() bool { return afterSeventhRelease() && *record != eighthRelease }
 
 var programDir = sync.OnceValues(func() (string, error) {
 	if *given != "" {

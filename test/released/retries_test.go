@@ -125,9 +125,6 @@ func writeRetries(t *testing.T) {
 
 func TestRetriesCronJobsAndRevokedRootsOpenWhole(t *testing.T) {
 	t.Parallel()
-	if !afterEighthRelease() {
-		return
-	}
 	if *record != "" {
 		writeRetries(t)
 	}

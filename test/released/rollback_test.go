@@ -131,9 +131,6 @@ func writeRollback(t *testing.T) {
 
 func TestStalledInstancesGoOnAfterARollback(t *testing.T) {
 	t.Parallel()
-	if !afterSecondRelease() {
-		return
-	}
 	if *record != "" {
 		writeRollback(t)
 	}

@@ -50,9 +50,6 @@ func writeSchedulerTables(t *testing.T) {
 
 func TestSchedulerTablesOpenWhole(t *testing.T) {
 	t.Parallel()
-	if !afterSeventhRelease() {
-		return
-	}
 	if *record != "" {
 		writeSchedulerTables(t)
 	}

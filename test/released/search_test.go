@@ -117,9 +117,7 @@ func (s *sidecar) checkAndChangeDocuments(store string) {
 	assert.ElementsMatch(t, allArticles(), stored.Documents)
 
 	s.checkQueries(index)
-	if afterFifthRelease() { // an older index is rebuilt with stems
-		assert.Equal(t, []string{"english"}, s.search(index, object{"text": "refunds"}))
-	}
+	assert.Equal(t, []string{"english"}, s.search(index, object{"text": "refunds"}))
 	assert.Empty(t, s.search(index, object{"text": "xylophone"}))
 	assert.Equal(t, []string{"english"}, s.search(indexes(store)+"/Entwürfe", object{"text": "xylophone"}))
 	assert.Equal(t, []string{"german"}, s.search(index, object{"text": "zürich", "searchFields": []string{"author"}}))

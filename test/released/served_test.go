@@ -33,29 +33,11 @@ import (
 func TestEverythingIsStillServed(t *testing.T) {
 	t.Parallel()
 	lists := map[string]func(*machine) []string{
-		"flags": flags, "routes": routes, "methods": methods, "output": output, "fields": fields, "chart": chartValues,
-	}
-	if *record != firstRelease {
-		lists["durable-output"] = durableOutput
-	}
-	if afterSecondRelease() {
-		lists["test-output"] = testOutput
-	}
-	if afterThirdRelease() {
-		lists["change-output"], lists["mcp-tools"] = changeOutput, mcpTools
-		lists["variables"], lists["error-codes"], lists["settings"] = flagVariables, errorCodes, componentSettings
-	}
-	if afterFourthRelease() {
-		lists["content-output"], lists["symptom-output"] = contentOutput, symptomOutput
-	}
-	if afterFifthRelease() {
-		lists["listing-output"], lists["key-output"] = listingOutput, keyOutput
-	}
-	if afterSixthRelease() {
-		lists["queue-output"], lists["state-output"] = queueOutput, stateOutput
-	}
-	if afterSeventhRelease() {
-		lists["attempt-output"] = attemptOutput
+		"flags": flags, "variables": flagVariables, "routes": routes, "methods": methods, "error-codes": errorCodes, "mcp-tools": mcpTools,
+		"fields": fields, "settings": componentSettings, "chart": chartValues,
+		"output": output, "durable-output": durableOutput, "test-output": testOutput, "change-output": changeOutput,
+		"content-output": contentOutput, "symptom-output": symptomOutput, "listing-output": listingOutput, "key-output": keyOutput,
+		"queue-output": queueOutput, "state-output": stateOutput, "attempt-output": attemptOutput,
 	}
 	for name, list := range lists {
 		t.Run(name, func(t *testing.T) {
@@ -112,11 +94,8 @@ func flags(m *machine) (all []string) {
 			}
 		}
 	}
-	for _, program := range []string{"dapr", "daprd", "controlplane operator", "controlplane injector", "controlplane sentry", "controlplane placement", "controlplane local"} {
+	for _, program := range []string{"dapr", "daprd", "controlplane operator", "controlplane injector", "controlplane sentry", "controlplane placement", "controlplane scheduler", "controlplane local"} {
 		visit(program)
-	}
-	if *record != firstRelease {
-		visit("controlplane scheduler")
 	}
 	// No list shows these.
 	visit("dapr mtls renew-cert")

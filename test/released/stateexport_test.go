@@ -57,9 +57,6 @@ func testStateExport(t *testing.T) {
 		for _, path := range []string{"/v1.0/jobs/later", a.actor() + "/reminders/later"} {
 			assert.Contains(a.t, a.call(http.MethodGet, path, "").body, "größe", path)
 		}
-		if !afterSeventhRelease() {
-			return
-		}
 
 		// The same file also takes the app back, after all its work has finished.
 		m.transferState("import", "--input-file", released.path(stateExport), "--replace", "--dry-run")
@@ -88,8 +85,6 @@ func stateOutput(m *machine) []string {
 	a.stop()
 	m.output("dapr", "state", "export", "--app-id", "vault", "--resources-path", "vault", "--output-file", stateExport)
 	const importFile = "state import --app-id vault --resources-path vault --input-file " + stateExport
-	if afterSeventhRelease() {
-		all = append(all, m.outputsOf(importFile+" --replace --dry-run --skip basket")...)
-	}
+	all = append(all, m.outputsOf(importFile+" --replace --dry-run --skip basket")...)
 	return append(all, m.outputsOf(importFile)...)
 }

@@ -177,9 +177,6 @@ func (a *durableApp) interruptTransaction(cluster *redis.Client) {
 
 func TestInstancesOpenInEachStore(t *testing.T) {
 	t.Parallel()
-	if !afterThirdRelease() {
-		return
-	}
 	if *record != "" {
 		writeStores(t)
 	}
