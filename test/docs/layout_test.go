@@ -22,12 +22,6 @@ const (
 	olderReleasesPage = "docs/reference/older-releases.md"
 )
 
-// isForwarding reports whether a page, given by its path from the root, only links to the guide. Released programs
-// print these paths.
-func isForwarding(page string) bool {
-	return slices.Contains([]string{"docs/control-plane.md", "docs/getting-started.md", "docs/kubernetes.md"}, page)
-}
-
 func markdownFiles(t *testing.T) []string {
 	t.Helper()
 	return slices.DeleteFunc(repositoryFiles(t), func(file string) bool { return path.Ext(file) != ".md" })
@@ -57,7 +51,7 @@ func TestAllPagesAreListed(t *testing.T) {
 	index, tested := textOf(t, indexPage), pagesWithBlocks(t)
 	for _, page := range markdownFiles(t) {
 		name, inDocs := strings.CutPrefix(page, "docs/")
-		if !inDocs || page == indexPage || isForwarding(page) {
+		if !inDocs || page == indexPage {
 			continue
 		}
 		_, isTested := tested[page]

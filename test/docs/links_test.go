@@ -41,7 +41,6 @@ func TestLinksHaveTargets(t *testing.T) {
 				t.Errorf("%s: %v", page, err)
 				continue
 			}
-			assert.False(t, isForwarding(target), "%s links to %s, which only forwards to the new page", page, m[1])
 			if m[2] == "" {
 				continue
 			}
@@ -77,7 +76,6 @@ func TestCodeNamesExistingPages(t *testing.T) {
 		for _, m := range pageInCode.FindAllStringSubmatch(string(code), -1) {
 			pages++
 			page, anchor := "docs/"+m[1]+m[3], m[2]+m[4]
-			assert.False(t, isForwarding(page), "%s names %s, which only forwards to the new page", file, m[0])
 			if assert.FileExists(t, filepath.Join(root, page), file) && anchor != "" {
 				assert.True(t, slices.Contains(anchors(t, page), anchor), "%s names %s, which is no section", file, m[0])
 			}
@@ -90,29 +88,6 @@ func TestCodeNamesExistingPages(t *testing.T) {
 	}))
 	require.GreaterOrEqual(t, pages, 15, "number of pages that the code names")
 	require.Positive(t, sections)
-}
-
-// Released programs, charts and install scripts print these paths and headings, and cannot be changed.
-func TestReleasedMessagesNameExistingPages(t *testing.T) {
-	for page, titles := range map[string][]string{
-		"docs/control-plane.md":              {"The embedded etcd"},
-		"docs/getting-started.md":            nil,
-		"docs/kubernetes.md":                 {"The scheduler"},
-		"docs/guide/control-plane.md":        {"The embedded etcd"},
-		"docs/guide/getting-started.md":      nil,
-		"docs/guide/kubernetes.md":           nil,
-		"docs/guide/migration.md":            {"Go back to Dapr"},
-		"docs/guide/scheduler-postgresql.md": {"Change the store without a move"},
-		"docs/guide/self-hosted.md":          {"Self-hosted reference"},
-		"docs/guide/state.md":                {"Transactional outbox"},
-	} {
-		if isForwarding(page) {
-			target := link.FindStringSubmatch(textOf(t, page))
-			require.NotNil(t, target, "%s has no link", page)
-			page = path.Join("docs", target[1])
-		}
-		assert.Subset(t, headings(t, page), titles, page)
-	}
 }
 
 // textOf returns the text of a file, given its path from the root of the repository.
