@@ -18,7 +18,7 @@ const (
 	endReserve = 50
 	// leastReserve lets workflows run under a tiny MaxNamespaceMemory.
 	leastReserve = 16 << 10
-	// maxInspected limits the reminders of an instance that a write looks at. Older sidecars have one for each timer.
+	// maxInspected limits the reminders of an instance that a write looks at. Instances from before alarms have one for each timer.
 	maxInspected = 8
 	// smallJob is the size of a job that a namespace must have room for, or it counts as full.
 	smallJob = 1 << 10

@@ -129,7 +129,7 @@ func (b Buffer) endTurn(turn, end int) {
 	if examined || firstStep < 0 {
 		return
 	}
-	// An older sidecar has run the turn. If it had only one input, that has moved the workflow on.
+	// The turn is from before receipts. If it had only one input, that has moved the workflow on.
 	if firstStep == 2 {
 		b.apply(Receipt{turn + 1, Consumed})
 	}

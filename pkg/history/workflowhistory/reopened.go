@@ -32,7 +32,7 @@ type Reopening struct {
 }
 
 // Abandoned has the open activities for which the code did not wait at a retry, by the IDs of their steps. The value counts
-// their failed attempts. Only older sidecars write it.
+// their failed attempts. Only retries from before holds have it.
 type Abandoned map[int32]int
 
 // LastAbandoned returns what the last retry of a history has abandoned.

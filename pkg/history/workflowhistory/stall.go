@@ -25,7 +25,7 @@ func MismatchOf(stall *protos.ExecutionStalledEvent) (difference string, ok bool
 const newerSDKPrefix = "the worker's SDK is newer than the sidecar, which does not know "
 
 // NewerSDKStall returns the stall for a worker's response with an unknown part, such as "the field number 12 of
-// WorkflowAction". It is a MismatchStall, so that the instance keeps accepting events, also on older sidecars.
+// WorkflowAction". It is a MismatchStall, so that the instance keeps accepting events.
 func NewerSDKStall(unknown string) *protos.ExecutionStalledEvent {
 	return MismatchStall(protos.StalledReason_VERSION_NOT_AVAILABLE, newerSDKPrefix+unknown)
 }

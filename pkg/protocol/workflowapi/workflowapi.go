@@ -285,7 +285,7 @@ type Attempt struct {
 	// Next is when the attempt is due. It is zero once the attempt has been sent, and while it is held.
 	Next time.Time `json:"next,omitzero"`
 	// Postponed says that the activity is held, because the workflow does not wait for it. The attempt is sent once it does, or by
-	// Retry with Start. Next is then zero, unless an older sidecar has made that retry.
+	// Retry with Start. Next is then zero, unless that retry is from before holds.
 	Postponed bool `json:"postponed,omitempty"`
 }
 

@@ -25,7 +25,7 @@ func OrderingOf(start *protos.HistoryEvent) string {
 	return start.GetExecutionStarted().GetTags()[OrderingTag]
 }
 
-// In returns the key among tags, or "". A tag that is too long, which an older sidecar may have accepted, is no key.
+// In returns the key among tags, or "". A tag that is too long, which a record from before keys may have, is no key.
 func In(tags map[string]string) string {
 	key := tags[Tag]
 	if len(key) > MaxBytes {

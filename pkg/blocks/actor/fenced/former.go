@@ -28,7 +28,7 @@ type sidecar struct {
 	Address string `json:"address"`
 	// Run is random. After Store.AppEnded, it begins with a prefix that all runs beside one process of the app share.
 	Run string `json:"run"`
-	// Replica identifies the app beside the sidecar. Pods have none, and older sidecars neither write nor keep it.
+	// Replica identifies the app beside the sidecar. Pods have none, and neither have markers from before this field.
 	Replica string `json:"replica,omitempty"`
 }
 

@@ -34,7 +34,7 @@ type State struct {
 	busy chan struct{}
 	// checked is the owner key that Check has read, until the claim.
 	checked *owner
-	// read is nil unless the claim has found a listing that no marker has announced. Older sidecars write those even at a
+	// read is nil unless the claim has found a listing that no marker has announced. Those from before markers stem even from a
 	// healthy move, so the running turn may write the keys that it has read again, which are these.
 	read     map[string]bool
 	slots    map[string]*State // by the suffix of their owner keys

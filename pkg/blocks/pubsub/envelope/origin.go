@@ -19,7 +19,7 @@ const (
 )
 
 // Origin records in which subscription an event failed before it became a dead letter, and why. It is stored in the
-// dead letter's metadata, under OriginKey. The dead letters of Dapr and of older sidecars have no origin.
+// dead letter's metadata, under OriginKey. Dapr's dead letters have no origin, nor have those from before origins.
 type Origin struct {
 	Version  int    `json:"version"`
 	AppID    string `json:"appId"`

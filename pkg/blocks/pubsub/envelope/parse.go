@@ -85,7 +85,7 @@ func (e *CloudEvent) readFields() {
 	}
 	// If an actor has published the event, tracestate may name the actor's turn, that is, the method call that was
 	// running. The name is removed, so that the subscriber's requests are not taken for part of that turn. It is only
-	// present if an older sidecar or the app itself has built the CloudEvent.
+	// present if the app itself has built the CloudEvent, or in a stored event from before publishers removed it.
 	e.Trace.State = tracing.WithoutTurn(cmp.Or(e.Trace.State, m.Metadata[TraceStateKey]))
 	e.Baggage = joinapi.Carry(m.Metadata[BaggageKey], cmp.Or(e.Baggage, m.Metadata[BaggageKey]))
 }

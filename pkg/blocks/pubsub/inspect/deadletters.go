@@ -102,7 +102,7 @@ func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
 	br := d.broker
 	o := envelope.OriginOf(stored.Metadata)
 	if o == nil {
-		// Dead letters from Dapr or from an older sidecar do not record in which subscription they failed. Such a dead
+		// Dead letters from Dapr or from before origins do not record in which subscription they failed. Such a dead
 		// letter counts as this subscription's, unless its CloudEvent names a topic outside the subscription.
 		published := envelope.FieldOf(stored.Data, contrib.TopicField)
 		if published != "" && !d.consumer.SubscribesTo(published) {

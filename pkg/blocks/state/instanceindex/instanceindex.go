@@ -72,7 +72,7 @@ func KeyRemoval() map[string]string { return map[string]string{entryMetadata: re
 type Update struct {
 	Prefix, ID string
 	Entry
-	// ByKey says that the lists by key change too. Drivers keep these apart, where older sidecars do not look.
+	// ByKey says that the lists by key change too. Drivers keep these apart, because indexes from before keys lack them.
 	ByKey bool
 	// Removed says that the operation deletes the metadata. Entry is then zero.
 	Removed bool

@@ -27,9 +27,9 @@ import (
 // EncryptActors is the metadata name of the setting.
 const EncryptActors = "encryptActorState"
 
-// Older sidecars would treat sealed rows as corrupt, and fail their workflow instance. So the row "metadata" of such an
-// instance ends with SealMark, which they read as a newer format: protobuf field 1000, with the version 2. The mark
-// must outlast the setting. Each write of that row is conditional, so its ETag carries the mark from one write to the
+// Records from before encryption have no sealed rows, and a reader of that format would take such rows for corrupt. So the
+// row "metadata" of a sealed instance ends with SealMark, which names a newer format: protobuf field 1000, with the version 2.
+// The mark must outlast the setting. Each write of that row is conditional, so its ETag carries the mark from one write to the
 // next.
 const (
 	InstanceRow = "metadata"

@@ -80,7 +80,7 @@ func (d *mutableState) hasWaitingResult(step int32) bool {
 	})
 }
 
-// hasLostPauses reports whether the record has lost its paused attempts, as by the write of an older sidecar.
+// hasLostPauses reports whether the record has lost its paused attempts, as by a write in the format from before attempts.
 func (d *mutableState) hasLostPauses() bool {
 	return recovery.EndsPause(d.alarm()) && d.attempts.FirstDue().IsZero()
 }

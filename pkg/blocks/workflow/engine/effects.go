@@ -20,7 +20,7 @@ import (
 // permit and is tried again.
 const sentPatience = 5 * time.Second
 
-// effectKey identifies a step of an execution. The 0 keeps the keys equal to those of older sidecars.
+// effectKey identifies a step of an execution. The 0 keeps the keys equal to those that are stored already.
 func (e *Engine) effectKey(id string, started *event, step int32) string {
 	return fmt.Sprintf("%s %s %s 0 %d", e.opts.AppID, id, executionOf(started), step)
 }

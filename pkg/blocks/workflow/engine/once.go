@@ -140,7 +140,7 @@ func (in *instance) checkExpired() error {
 type Effect string
 
 const (
-	// Stored is a delivery that has taken effect, now or before. A sidecar of an earlier release reports no other.
+	// Stored is a delivery that has taken effect, now or before.
 	Stored Effect = ""
 	// AfterEnd is a new delivery for an instance that has ended.
 	AfterEnd Effect = "ended"
@@ -150,7 +150,7 @@ const (
 
 // DeliverStart starts an instance of this app, unless one of the same workflow has the id, even one that has ended. It
 // returns once either is stored. The key tells a repetition from a new start. Its error has the code AlreadyExists if
-// the id belongs to another workflow's instance, and Unimplemented if the owner is a sidecar of an earlier release.
+// the id belongs to another workflow's instance.
 func (e *Engine) DeliverStart(ctx context.Context, req *protos.CreateInstanceRequest, key string) (Effect, error) {
 	id := req.GetInstanceId()
 	if err := checkIDLength(id, maxNewID); err != nil {
@@ -165,7 +165,7 @@ func (e *Engine) DeliverStart(ctx context.Context, req *protos.CreateInstanceReq
 }
 
 // DeliverEvent is Raise for an instance of this app, unless that has had an event with the key. A stalled instance takes
-// the event too, because its sender cannot wait for a deployment. An earlier release refuses it as it does DeliverStart.
+// the event too, because its sender cannot wait for a deployment.
 func (e *Engine) DeliverEvent(ctx context.Context, req *protos.RaiseEventRequest, key string) (Effect, error) {
 	return e.addOnce(ctx, req.GetInstanceId(), e.raisedEvent(req), key)
 }

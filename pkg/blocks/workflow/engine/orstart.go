@@ -16,7 +16,7 @@ import (
 
 // RaiseOrStart raises an event once for each key, and first starts the instance if that is missing or has ended. It uses
 // the name, the input and the trace context of start, and returns once the event is stored. Its error has the code
-// AlreadyExists if the id belongs to another workflow's instance, and Unimplemented if the owner is of an earlier release.
+// AlreadyExists if the id belongs to another workflow's instance.
 func (e *Engine) RaiseOrStart(ctx context.Context, req *protos.RaiseEventRequest, start *protos.CreateInstanceRequest, key string) error {
 	if err := checkIDLength(req.GetInstanceId(), maxNewID); err != nil {
 		return err

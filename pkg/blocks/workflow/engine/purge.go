@@ -152,7 +152,7 @@ func (in *instance) awaitOutbox() error {
 	}
 	// A purge must not send the unfinished work of a history that cannot be verified.
 	if in.data.checkVerified(in.engine.opts.Signer) == nil && !in.isProtected() && mayHaveMessages(in.data) {
-		// Only its recovery reminder shows that an older sidecar has left work unfinished.
+		// In a record from before the flag Working, only the recovery reminder shows that work is unfinished.
 		names, err := in.engine.reminders.Names(in.ctx, in.id)
 		if err == nil && slices.ContainsFunc(names, recovery.IsLegacyReminder) {
 			err = in.redispatch()

@@ -128,7 +128,7 @@ func (in *instance) takeOver() error {
 	in.turns.allowStallRetry()
 	held := in.resendWanted()
 	// The former owner may only be slow. This write fences it, so that it cannot commit work that nobody would send.
-	// It also gives an alarm to a record that Dapr or an older sidecar has written.
+	// It also gives an alarm to a record from Dapr or from before alarms.
 	return in.committer.commit(change{sent: held})
 }
 

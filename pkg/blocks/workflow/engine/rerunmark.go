@@ -41,8 +41,8 @@ func derivedRerunID(source record.Summary) string {
 	return workflowhistory.RunID(source.Start.GetExecutionStarted().GetWorkflowInstance(), "rerun")
 }
 
-// RerunOf returns the rerun of a failed instance, or the zero value. source must have its details. An older sidecar has
-// left no mark, so its rerun is found only for as long as that exists.
+// RerunOf returns the rerun of a failed instance, or the zero value. source must have its details. A record from before
+// marks has none, so its rerun is found only for as long as that exists.
 func (e *Engine) RerunOf(ctx context.Context, source record.Summary) (record.Rerun, error) {
 	if source.Rerun.ID != "" || source.Status != failed || parentOf(source.Start) != nil {
 		return source.Rerun, nil

@@ -21,7 +21,7 @@ import (
 // that changes the earliest due time replaces it. A firing does not say which timer is meant. It makes the instance
 // fire all that are due.
 
-// startPrefix begins the name of the reminder that an older sidecar creates for a start time.
+// startPrefix begins the name of the reminder that a record from before alarms has for its start time.
 const startPrefix = "start-"
 
 func isTimerReminder(name string) bool {
@@ -108,7 +108,7 @@ func (s *scope) scheduleAlarm(a record.Alarm) error {
 	return s.engine.reminders.Create(s.ctx, recovery.Reminder{ActorID: s.id, Name: recovery.AlarmName(a), Due: a.Due})
 }
 
-// admitTimerReminder handles the firing of an alarm, or of an older sidecar's reminder for a timer or a start time.
+// admitTimerReminder handles the firing of an alarm, or of a reminder from before alarms for a timer or a start time.
 func (in *instance) admitTimerReminder(r *request, name string) error {
 	d := in.data
 	if !d.rec.Exists() || d.index.Ended != nil {
@@ -117,7 +117,7 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 	if name == recovery.AlarmName(d.alarm()) {
 		d.noteAlarmFired()
 	} else if strings.HasPrefix(name, reservedactor.AttemptPrefix) {
-		// An older sidecar may have replaced the alarm, and has then dropped the pauses.
+		// A write in the format from before attempts may have replaced the alarm, and has then dropped the pauses.
 		return in.takeOver()
 	}
 	due := d.attempts.EndPauses(func(t time.Time) bool { return d.hasCome(t, in.engine.opts.Clock) })
@@ -139,7 +139,7 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 		return errParked
 	}
 	// The reminder may be that of a former owner whose commit is on its way, and this empty write fences that. It also
-	// gives an alarm to a record that an older sidecar has written.
+	// gives an alarm to a record from before alarms.
 	return in.committer.commit(change{})
 }
 

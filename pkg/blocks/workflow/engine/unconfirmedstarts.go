@@ -18,7 +18,7 @@ import (
 
 const (
 	// unconfirmedStartField is the field of a termination with the start of its instance. Its bytes are the version of
-	// the format, and then a CreateWorkflowInstanceRequest. An older sidecar ignores it.
+	// the format, and then a CreateWorkflowInstanceRequest.
 	unconfirmedStartField   = 10030
 	unconfirmedStartVersion = 1
 )

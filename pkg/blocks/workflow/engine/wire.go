@@ -26,7 +26,7 @@ const (
 	methodCreate   = "CreateWorkflowInstance" // CreateWorkflowInstanceRequest -> WorkflowState with only the status
 	methodAddEvent = "AddWorkflowEvent"       // HistoryEvent
 	methodPurge    = "PurgeWorkflowState"     // PurgeInstancesRequest, which may be empty -> PurgeInstancesResponse
-	// An older sidecar refuses this method. It would ignore a field, and replace an instance that has ended.
+	// Dapr's sidecar refuses this method. It would ignore a field, and replace an instance that has ended.
 	methodCreateUnique = "CreateUniqueInstance" // as methodCreate
 	methodDescribe     = "DescribeInstance"     // StringValue with a When -> WorkflowState
 	methodRerun        = "RerunFromSource"      // RerunWorkflowFromEventRequest, to the new instance
@@ -39,7 +39,7 @@ const (
 	methodRecover      = "Recover"
 	methodGiveUp       = "Retry"    // BoolValue that is true -> BytesValue with a workflowapi.Retried as JSON
 	methodTroubles     = "Troubles" // -> BytesValue with JSON
-	// An older sidecar refuses this method too. It would ignore the delivery key.
+	// This has a method of its own, because methodAddEvent ignores the delivery key.
 	methodAddOnce = "AddEventOnce" // HistoryEvent with a delivery key, which starts the instance or is raised at it -> StringValue with an Effect
 	// The queue of an ordering key, or that of maxRunning, gives the instance its slot.
 	methodAdmitOrdered = "AdmitOrdered" // UInt64Value with a ticket's ID -> BoolValue that says whether the instance needs the slot
@@ -55,11 +55,10 @@ const (
 // forceHeader makes a stalled instance take a termination.
 const forceHeader = "Dapr-Workflow-Force"
 
-// onlyWorkHeader makes methodRecover leave alone an instance whose owner does its work. An older sidecar ignores it.
+// onlyWorkHeader makes methodRecover leave alone an instance whose owner does its work.
 const onlyWorkHeader = "Dapr-Workflow-Sweep"
 
-// firstTurnHeader gives methodWait the condition untilFirstTurn. An older sidecar ignores it, whereas it would take an
-// unknown condition for untilEnded.
+// firstTurnHeader gives methodWait the condition untilFirstTurn.
 const firstTurnHeader = "Dapr-Workflow-First-Turn"
 
 // nestedHeader marks the start of a child or a detached workflow, which waits in no queue, and an event from a workflow.

@@ -55,7 +55,7 @@ func (a Attempt) Held() bool { return a.Due.Equal(heldUntil) || a.HeldWithBatch(
 func (a Attempt) HeldWithBatch() bool { return a.Due.Equal(batchHeldUntil) }
 
 // Postponed reports whether the pause ends once the code waits for the activity. That is so for a hold, and for the limited
-// pause that the retry of an older sidecar has set. Any other pause follows a failure since the last retry.
+// pause that a retry from before holds has set. Any other pause follows a failure since the last retry.
 func (a Attempt) Postponed() bool { return a.Held() || a.Paused() && a.Exempt == a.Failed }
 
 // Hold returns the attempt as a held one.
@@ -132,8 +132,8 @@ func (all Attempts) has(matches func(Attempt) bool) bool {
 	return false
 }
 
-// WithAbandoned adds a hold for each open activity that the last retry has abandoned, as only an older sidecar does. It may
-// change all. The hold counts as a further attempt, because that is what ends an abandonment for such a sidecar too.
+// WithAbandoned adds a hold for each open activity that the last retry has abandoned, as only retries from before holds did. It may
+// change all. The hold counts as a further attempt, because that is what ends an abandonment in that format too.
 func (all Attempts) WithAbandoned(history []*protos.HistoryEvent) Attempts {
 	abandoned := workflowhistory.LastAbandoned(history)
 	if len(abandoned) == 0 {

@@ -15,7 +15,7 @@ type Work struct {
 func (w Work) InFlight() bool { return w.Sent || w.Phase.Duty(Activity) == Await }
 
 // Unfinished reports whether the work would be lost with the sidecar, so that the record must be marked as working.
-// Without that mark, an older sidecar would also admit a queued rerun and never send its steps.
+// That includes the steps of a queued rerun, which are yet to be sent.
 func (w Work) Unfinished() bool {
 	hasUnsentSteps := w.HasHistory && w.Phase.Duty(Activity) == Later
 	return w.InFlight() || w.Turn || w.Unpublished || hasUnsentSteps

@@ -74,7 +74,7 @@ func countStarting(events []*event) (count int) {
 }
 
 // placesOfOvertaken returns, for each event that a history has overtaken, the index of the result before which it belongs.
-// Positions do not count before a turn that was not compared, such as one of an older sidecar.
+// Positions do not count before a turn that was not compared, such as one from before these comparisons.
 func placesOfOvertaken(history []*event) (places []int) {
 	first := len(history)
 	for at, e := range slices.Backward(history) {

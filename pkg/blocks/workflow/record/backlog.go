@@ -12,7 +12,7 @@ import (
 
 // Dapr expects the inbox to begin at row 0, so removing its first event rewrites all others. A backlog therefore moves
 // to higher row numbers, where it can shrink and grow at both ends. Its start is never below its length, because moveDown
-// relies on that, also in older sidecars.
+// relies on that.
 
 // A backlog moves back once it begins beyond maxDrift times its length plus readBatch, because deleteLeftovers reads all
 // row numbers below it.

@@ -5,7 +5,7 @@ import "google.golang.org/protobuf/proto"
 const (
 	// rowOverhead is about how many more bytes a decoded and indexed event needs than its row.
 	rowOverhead = 400
-	// assumedBytes stands for the size of a record that Dapr or an older sidecar has written, until it is read.
+	// assumedBytes stands for the size of a record from Dapr or from before sizes were stored, until it is read.
 	assumedBytes = 512 << 10
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
 )
 
-// The key of an instance is in its start event. The metadata and the lists by key have copies, and a sidecar that knows no
-// keys drops the first and does not update the second.
+// The key of an instance is in its start event. The metadata and the lists by key have copies, but a record from before
+// keys lacks the first, and the second may be out of date for it.
 
 // completeKey reads the key of an instance whose metadata does not say whether it has one. The error may be ErrNotFound.
 func (s *Store) completeKey(ctx context.Context, id string, m *metadata) error {

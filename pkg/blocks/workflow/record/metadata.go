@@ -62,7 +62,7 @@ type metadata struct {
 	name             string
 	status           protos.OrchestrationStatus
 	created, updated int64 // Unix time in nanoseconds
-	// key is the instance's key, from its start event. knowsKey is false for the row of a sidecar that knows no keys.
+	// key is the instance's key, from its start event. knowsKey is false for a row from before keys.
 	key      string
 	knowsKey bool
 	// firstCreated is created of the first execution if the instance has continued as new, and otherwise 0.
@@ -78,7 +78,7 @@ type metadata struct {
 	ticket      Ticket
 	// bytes is the size of the other rows, or 0 if their writer has not recorded it.
 	bytes int64
-	// hasAttempts says that the row of attempts is current. The write of an older sidecar clears it, and leaves the row.
+	// hasAttempts says that the row of attempts is current. A write in the format from before attempts has cleared it, and left the row.
 	hasAttempts bool
 	rerun       Rerun
 	// heldSince is Change.HeldSince in Unix nanoseconds, or 0.

@@ -30,8 +30,7 @@ func (p position) token() string {
 	return base64.RawURLEncoding.EncodeToString([]byte(tokenVersion + strconv.FormatInt(p.created, 10) + " " + p.id))
 }
 
-// scanSeparator precedes the number of a scan in a token. Older sidecars take both for a part of the ID. That is the same
-// position, because no ID has a control character.
+// scanSeparator precedes the number of a scan in a token. No ID has a control character.
 const scanSeparator = "\x01"
 
 // tokenOfScan returns a token that leads only to the cursor of one scan. Otherwise a list could go on with the outdated

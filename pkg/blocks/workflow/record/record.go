@@ -164,7 +164,7 @@ func (in *Instance) Unread() int { return in.unread }
 // BegunByDapr reports whether Dapr has written the current generation of the instance, also if others have since.
 func (in *Instance) BegunByDapr() bool { return in.meta.begunByDapr }
 
-// Unpublished returns that of the last commit. A write of Dapr or of an older sidecar clears it.
+// Unpublished returns that of the last commit. A record from Dapr or from before lifecycle events has none.
 func (in *Instance) Unpublished() Unpublished { return in.meta.unpublished }
 
 // Unpublished says which lifecycle events of an instance may not have been published yet.
@@ -199,18 +199,18 @@ func (in *Instance) Summary() Summary { return in.meta.summary(in.ID) }
 type Summary struct {
 	ID, Name string
 	Status   protos.OrchestrationStatus
-	// Key is the instance's key, or "". After a write of an older sidecar, it is one of the details.
+	// Key is the instance's key, or "". In a record from before keys, it is one of the details.
 	Key string
 	// Created is the time of the event ExecutionStarted. Updated is the time of the history's last event, or Created.
 	// A raised event never moves it back.
 	Created, Updated time.Time
-	// FirstCreated is Created of the first execution if the instance has continued as new, and otherwise zero. A write of
-	// Dapr or of an older sidecar clears it.
+	// FirstCreated is Created of the first execution if the instance has continued as new, and otherwise zero. A record from
+	// Dapr or from before this field lacks it.
 	FirstCreated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
 	// Working says that the instance has unfinished work, Expires when it is purged, and Alarm when it must wake. Ticket is its
-	// place in the queues, and Rerun the instance that has taken over its work. A write of Dapr or of an older sidecar may clear them.
+	// place in the queues, and Rerun the instance that has taken over its work. A record from Dapr or from before these fields lacks them.
 	Working bool
 	Expires time.Time
 	Alarm   Alarm

@@ -27,7 +27,7 @@ const (
 )
 
 // Ticket says which queues an instance belongs to. It outlasts continue-as-new and the end of the instance, but not a
-// write of Dapr or of an older sidecar. The zero value is none.
+// write of Dapr. The zero value is none, as in records from before queues.
 type Ticket struct {
 	// ID is random and not 0. It tells the instance from others that have had its ID.
 	ID uint64

@@ -22,7 +22,7 @@ const (
 	upkeepPause, upkeepRetry = time.Second, 10 * time.Second
 	// sampleSize is how many instances of one kind a sample compares with their entries.
 	sampleSize = 32
-	// recheckAfter is how long a rolling update is expected to go on after a write of an older sidecar.
+	// recheckAfter is how long a rolling update is expected to go on after a write that has not kept the index.
 	recheckAfter = 5 * time.Minute
 )
 
@@ -92,7 +92,7 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 			recheck = time.After(recheckAfter)
 		}
 		if n := s.upkeep.wrong.Swap(0); n > 0 {
-			log.Warn("the index of workflow instances disagreed with the state store, as it does after a restore or beside older sidecars, and is repaired from the stored instances", "instances", n)
+			log.Warn("the index of workflow instances disagreed with the state store, as it does after a restore or an upgrade, and is repaired from the stored instances", "instances", n)
 		}
 		if s.upkeep.foreign.Swap(false) && s.missesWrites() {
 			recheck = time.After(recheckAfter)

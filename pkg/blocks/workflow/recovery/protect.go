@@ -44,8 +44,8 @@ type protection struct {
 // IsReminder reports whether a name identifies a recovery reminder.
 func IsReminder(name string) bool { return strings.HasPrefix(name, reservedactor.RecoveryPrefix) }
 
-// IsLegacyReminder reports whether a crash-recovery reminder is named as in older releases. Those releases may not set
-// the Working flag in an instance's stored record, so the instance can have unfinished work even without the flag.
+// IsLegacyReminder reports whether a crash-recovery reminder has a name from before the Working flag. The instance's
+// stored record may lack that flag, so the instance can have unfinished work even without it.
 func IsLegacyReminder(name string) bool {
 	return IsReminder(name) && !strings.HasPrefix(name, ownPrefix)
 }

@@ -143,8 +143,8 @@ func AlarmName(a record.Alarm) string {
 	return reservedactor.TimerPrefix + "next-" + strconv.FormatUint(a.ID, 36)
 }
 
-// NewAlarm returns an alarm with a random ID, which is even if the instance has paused activities. Such an alarm has a name that
-// older sidecars neither know nor delete. Its firing makes them send all open activities, of whose pauses they know nothing.
+// NewAlarm returns an alarm with a random ID, which is even if the instance has paused activities. Such an alarm has a name of its own,
+// by which its firing shows that a record has lost its pauses.
 func NewAlarm(due time.Time, endsPause bool) record.Alarm {
 	if endsPause {
 		return record.Alarm{ID: rand.Uint64()&^1 | 2, Due: due}

@@ -37,7 +37,7 @@ type head struct {
 	lanes.Head
 	// Listed says that the queue was added to the directory, where recovery finds it.
 	Listed bool `json:"listed,omitempty"`
-	// Limits are those that the last owner has applied. They are zero after the write of an older sidecar.
+	// Limits are those that the last owner has applied. They are zero in a queue from before this field.
 	Limits storedLimits `json:"limits,omitzero"`
 	// Write is a new random number in each transaction, so a reader can tell whether the queue was written between two
 	// reads.
