@@ -6,6 +6,7 @@ import (
 	kitlogger "github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binding"
+	"github.com/hyperdapr/dapr/pkg/blocks/binding/cronjob"
 	"github.com/hyperdapr/dapr/pkg/drivers/binding/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/drivers/binding/localstorage"
 	"github.com/hyperdapr/dapr/pkg/drivers/binding/redis"
@@ -16,7 +17,7 @@ import (
 
 func init() {
 	r := &binding.Drivers
-	r.Register("bindings.cron", LibraryBinding(binding.NewCron))
+	r.Register("bindings.cron", LibraryBinding(cronjob.NewDriver))
 	r.Register("bindings.http", LibraryBinding(webservice.New))
 	r.Register("bindings.kubernetes", LibraryBinding(kubernetes.New))
 	r.Register("bindings.localstorage", LibraryBinding(localstorage.New))

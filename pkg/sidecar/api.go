@@ -43,9 +43,9 @@ type servers struct {
 // The gRPC API accepts the same.
 const moreHeader = 4 << 10
 
-// envelope is the extra size, in bytes, of a message between sidecars that
+// peerOverhead is the extra size, in bytes, of a message between sidecars that
 // contains a body of the largest size.
-const envelope = 64 << 10
+const peerOverhead = 64 << 10
 
 func (s *Sidecar) newServers() (*servers, error) {
 	o := s.o
@@ -91,13 +91,13 @@ func (s *Sidecar) newServers() (*servers, error) {
 	}
 	log := telemetry.Scope(s.base, "dapr.runtime.grpc.internal")
 	handler := s.actors.ForPeers(s.invoke)
-	v.direct = peer.NewDirectServer(handler, peer.DirectOptions{Secret: s.secret, MaxMessage: o.messageLimit() + envelope, Log: log})
+	v.direct = peer.NewDirectServer(handler, peer.DirectOptions{Secret: s.secret, MaxMessage: o.messageLimit() + peerOverhead, Log: log})
 	creds := s.identity.server()
 	if !o.DisableDirect {
 		creds = v.direct.Credentials(creds)
 	}
 	v.internal = grpcapi.New(grpcapi.Options{
-		Credentials: creds, Unknown: s.invoke.ProxyFromPeer, MaxMessage: o.messageLimit() + envelope, Grace: o.GracefulShutdown,
+		Credentials: creds, Unknown: s.invoke.ProxyFromPeer, MaxMessage: o.messageLimit() + peerOverhead, Grace: o.GracefulShutdown,
 		Log: log, Extra: extra,
 	})
 	peer.Register(v.internal, handler, o.messageLimit(), !o.DisableDirect)

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/middleware"
 	"github.com/hyperdapr/dapr/pkg/blocks/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/blocks/secret"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
@@ -76,7 +77,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		InProject: s.o.InProject, OwnCallersOnly: s.secret != "",
 	})
 	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
-	var delays pubsub.Scheduler                            // a nil client would be no nil interface
+	var delays delayed.Scheduler                           // a nil client would be no nil interface
 	var permits limiter.Scheduler
 	if s.scheduler != nil {
 		delays = s.scheduler

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binarystore"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/access"
@@ -50,8 +51,8 @@ func (b lifecycleBroker) WorkflowEventsSince() (since time.Time, ok bool) {
 	return b.events.WorkflowEventsSince()
 }
 
-func lifecycleEvent(partitionKey string, cloudEvent []byte) pubsub.Event {
-	return pubsub.Event{Data: cloudEvent, ContentType: "application/cloudevents+json", Metadata: map[string]string{"partitionKey": partitionKey}}
+func lifecycleEvent(partitionKey string, cloudEvent []byte) envelope.Event {
+	return envelope.Event{Data: cloudEvent, ContentType: "application/cloudevents+json", Metadata: map[string]string{"partitionKey": partitionKey}}
 }
 
 // leaveWorkflows gives the running activities half of the grace period, and hands the instances to other sidecars.

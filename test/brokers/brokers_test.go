@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/inmemory"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
@@ -31,14 +33,14 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func broker(typ string, metadata map[string]string) pubsubtest.Broker {
+func brokerOf(typ string, metadata map[string]string) pubsubtest.Broker {
 	return pubsubtest.Broker{Component: component.Spec{Type: typ, Version: "v1", Metadata: metadata}}
 }
 
 func TestInMemory(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"", "single", "parallel"} {
-		b := broker("pubsub.in-memory", map[string]string{"concurrencyMode": mode})
+		b := brokerOf("pubsub.in-memory", map[string]string{"concurrencyMode": mode})
 		b.Forgets, b.Copies, b.Blocks, b.Wildcard, b.Separator = true, true, mode == "single", "wild.*", "."
 		b.BroadcastHasGaps = true
 		b.Unbatched = mode == "single"
@@ -51,11 +53,11 @@ func TestInMemory(t *testing.T) {
 
 // Settings of pubsub.in-memory: concurrencyMode.
 func TestInMemoryConcurrency(t *testing.T) {
-	open := func(settings map[string]string) (pubsub.Behaviour, error) {
+	open := func(settings map[string]string) (broker.Behaviour, error) {
 		d := inmemory.New(nil)
 		defer d.Close()
 		err := d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}})
-		return d.(pubsub.Declarer).Behaviour(), err
+		return d.(broker.Declarer).Behaviour(), err
 	}
 	b, err := open(map[string]string{"concurrencyMode": "single"})
 	require.NoError(t, err)
@@ -72,7 +74,7 @@ func TestRedis(t *testing.T) {
 	t.Parallel()
 	server := servers.Redis(t)
 	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
-	b := broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": cable.Address})
+	b := brokerOf("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": cable.Address})
 	b.Disconnect, b.Durable = cable.Replug, true
 	b.Meter = cable
 	b.Silent = &pubsubtest.SilentRoute{Settings: map[string]string{"redisHost": silent.Address, "readTimeout": "10m"}, Forget: silent.Forget}
@@ -81,17 +83,17 @@ func TestRedis(t *testing.T) {
 
 func TestRedisCluster(t *testing.T) {
 	t.Parallel()
-	pubsubtest.Run(t, broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}))
+	pubsubtest.Run(t, brokerOf("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}))
 }
 
 func TestJetStream(t *testing.T) {
 	t.Parallel()
 	server := natstest.JetStream(t, pubsubtest.Topics...)
 	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
-	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "deliverPolicy": "all"})
+	b := brokerOf("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "deliverPolicy": "all"})
 	b.SmallTopic = addSmallStream(t, server)
 	b.Hasty = map[string]string{"ackWait": "2s"}
-	b.Refused = &pubsub.Event{Data: make([]byte, 2<<20)}
+	b.Refused = &envelope.Event{Data: make([]byte, 2<<20)}
 	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = cable.Replug, true, true, "wild.*", "."
 	b.Meter = cable
 	b.Silent = &pubsubtest.SilentRoute{Settings: map[string]string{"natsURL": "nats://" + silent.Address}, Forget: silent.Forget}

@@ -10,12 +10,12 @@ import (
 
 func TestInspectRedis(t *testing.T) {
 	t.Parallel()
-	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.Redis(t)}).Component)
+	pubsubtest.Inspect(t, brokerOf("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.Redis(t)}).Component)
 }
 
 func TestInspectRedisCluster(t *testing.T) {
 	t.Parallel()
-	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}).Component)
+	pubsubtest.Inspect(t, brokerOf("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}).Component)
 }
 
 func TestInspectJetStream(t *testing.T) {
@@ -24,7 +24,7 @@ func TestInspectJetStream(t *testing.T) {
 	for _, policy := range []string{"all", "new"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			pubsubtest.Inspect(t, broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + natstest.JetStream(t, "look.>", "defaultlook.>"), "deliverPolicy": policy}).Component)
+			pubsubtest.Inspect(t, brokerOf("pubsub.jetstream", map[string]string{"natsURL": "nats://" + natstest.JetStream(t, "look.>", "defaultlook.>"), "deliverPolicy": policy}).Component)
 		})
 	}
 }

@@ -39,7 +39,7 @@ func kafkaAdmin(t *testing.T) (address string, client sarama.Client, admin saram
 
 func kafkaLostTopic(t *testing.T) {
 	address, _, admin := kafkaAdmin(t)
-	pubsubtest.Recovers(t, broker("pubsub.kafka", map[string]string{"brokers": address, "authType": "none"}).Component, "orders", pubsubtest.Fault{
+	pubsubtest.Recovers(t, brokerOf("pubsub.kafka", map[string]string{"brokers": address, "authType": "none"}).Component, "orders", pubsubtest.Fault{
 		Cause:  func(t *testing.T) { require.NoError(t, admin.DeleteTopic("orders")) },
 		Reason: "does not exist",
 		Repair: func(t *testing.T) {

@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -27,19 +28,19 @@ import (
 func TestKafka(t *testing.T) {
 	t.Parallel()
 	cable, silent := servers.ApacheKafkaWithTwoCables(t)
-	b := broker("pubsub.kafka", map[string]string{"brokers": cable.Address, "authType": "none", "initialOffset": "oldest"})
+	b := brokerOf("pubsub.kafka", map[string]string{"brokers": cable.Address, "authType": "none", "initialOffset": "oldest"})
 	b.Disconnect = cable.Replug
 	b.Meter = cable
 	b.Blocks = true
 	b.OrderedBatches = true
-	b.Refused = &pubsub.Event{Metadata: map[string]string{"partitionNumber": "first"}}
+	b.Refused = &envelope.Event{Metadata: map[string]string{"partitionNumber": "first"}}
 	b.SmallTopic = "small"
 	kafkatest.CreateTopic(t, cable.Address, kmsg.CreateTopicsRequestTopic{
 		Topic: b.SmallTopic, NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "max.message.bytes", Value: new("10000")}},
 	})
 	route := map[string]string{"brokers": silent.Address, "readTimeout": "10m"}
 	binding := kafka.NewBinding(telemetry.ForDriver(telemetry.Discard()))
-	own := pubsub.WithDefaults(route, map[string]string{"topics": "silent-binding", "publishTopic": "silent-binding"})
+	own := broker.WithDefaults(route, map[string]string{"topics": "silent-binding", "publishTopic": "silent-binding"})
 	require.NoError(t, binding.Init(t.Context(), bindings.Metadata{Base: kafkaSettings(silent.Address, own)}))
 	t.Cleanup(func() { require.NoError(t, binding.Close()) })
 	b.Silent = &pubsubtest.SilentRoute{Settings: route, Forget: silent.Forget, Binding: binding}

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/library"
 )
 
@@ -43,7 +43,7 @@ func TestABatchIsOneThatAzureAccepts(t *testing.T) {
 	} {
 		inner := new(publisher)
 		d := tt.description.Wrap(func(logger.Logger) contrib.PubSub { return inner })(nil)
-		require.Equal(t, tt.want, d.(pubsub.Declarer).Behaviour().BatchLen(tt.entries), name)
+		require.Equal(t, tt.want, d.(broker.Declarer).Behaviour().BatchLen(tt.entries), name)
 		_, err := d.(contrib.BulkPublisher).BulkPublish(t.Context(), &contrib.BulkPublishRequest{Entries: tt.entries[:tt.want]})
 		require.NoError(t, err)
 		require.Len(t, inner.last.Entries, tt.want, name)

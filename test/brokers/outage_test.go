@@ -15,7 +15,7 @@ func TestFailedPublishesAreNotStoredLater(t *testing.T) {
 	t.Parallel()
 	through := func(t *testing.T, cable *servers.Cable, typ string, settings map[string]string) {
 		t.Helper()
-		pubsubtest.ForgetsFailedPublishes(t, broker(typ, settings).Component, "orders", cable.Pull, cable.Plug)
+		pubsubtest.ForgetsFailedPublishes(t, brokerOf(typ, settings).Component, "orders", cable.Pull, cable.Plug)
 	}
 	together(t, map[string]func(*testing.T){
 		"Kafka": func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestASilentFirstAddressIsSkipped(t *testing.T) {
 	silent := servers.SilentAddress(t, "127.0.0.1:0")
 	skips := func(t *testing.T, typ, setting, first string, settings map[string]string) {
 		t.Helper()
-		pubsubtest.SkipsSilentAddress(t, broker(typ, settings).Component, "orders", setting, first)
+		pubsubtest.SkipsSilentAddress(t, brokerOf(typ, settings).Component, "orders", setting, first)
 	}
 	together(t, map[string]func(*testing.T){
 		"Kafka": func(t *testing.T) {

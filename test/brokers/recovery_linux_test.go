@@ -31,7 +31,7 @@ func TestAServerOfANATSClusterHangs(t *testing.T) {
 		group.Go(func() {
 			defer flows()
 			t.Run(topic, func(t *testing.T) {
-				spec := broker("pubsub.jetstream", map[string]string{"natsURL": cluster.URLs[i]}).Component // it learns of the others
+				spec := brokerOf("pubsub.jetstream", map[string]string{"natsURL": cluster.URLs[i]}).Component // it learns of the others
 				pubsubtest.Recovers(t, spec, topic, pubsubtest.Fault{Cause: func(*testing.T) {
 					flows()
 					hang()

@@ -40,7 +40,7 @@ func TestJetStreamRecovers(t *testing.T) {
 				admin, err := jetstream.New(conn)
 				require.NoError(t, err)
 				cable := servers.NewCable(t, server)
-				spec := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, setting: "shop"}).Component
+				spec := brokerOf("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, setting: "shop"}).Component
 				pubsubtest.Recovers(t, spec, "orders", fault(admin, cable))
 			}
 		}
@@ -71,7 +71,7 @@ func TestJetStreamRecovers(t *testing.T) {
 func TestJetStreamCountsOnlyWhatTheAppHasSeen(t *testing.T) {
 	t.Parallel()
 	settings := map[string]string{"natsURL": "nats://" + natstest.JetStream(t, "orders"), "maxDeliver": "1", "concurrencyMode": "single"}
-	pubsubtest.CountsOnlySeen(t, broker("pubsub.jetstream", settings).Component, "orders")
+	pubsubtest.CountsOnlySeen(t, brokerOf("pubsub.jetstream", settings).Component, "orders")
 }
 
 func TestRedisRecovers(t *testing.T) {
@@ -85,7 +85,7 @@ func TestRedisRecovers(t *testing.T) {
 		}
 	}
 	recovers := func(t *testing.T, address string, fault pubsubtest.Fault) {
-		pubsubtest.Recovers(t, broker("pubsub.redis", map[string]string{"redisHost": address}).Component, "orders", fault)
+		pubsubtest.Recovers(t, brokerOf("pubsub.redis", map[string]string{"redisHost": address}).Component, "orders", fault)
 	}
 	together(t, map[string]func(*testing.T){
 		"hang": func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/library"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -70,7 +70,7 @@ func TestAMQPSettings(t *testing.T) {
 		require.Equal(t, map[string]any{"region": "eu"}, m.ApplicationProperties)
 	}
 
-	check := open(settings{"protectedTopics": "a", "topicAddressPrefix": "t."}).(pubsub.Declarer).Behaviour().CheckTopic
+	check := open(settings{"protectedTopics": "a", "topicAddressPrefix": "t."}).(broker.Declarer).Behaviour().CheckTopic
 	require.NoError(t, check("a", true))
 	for _, alias := range []string{"topic:a", "queue:a", "a::q", "t.a", "#"} {
 		require.ErrorContains(t, check(alias, true), "protectedTopics", alias)

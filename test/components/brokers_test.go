@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -38,7 +39,7 @@ func testBroker(t *testing.T, typ string, s settings) {
 	t.Cleanup(group.Wait)
 	next(t, subscribed)
 
-	require.NoError(t, b.Publish(t.Context(), name, "orders", pubsub.Event{Data: []byte(textJSON), ContentType: "application/json"}))
+	require.NoError(t, b.Publish(t.Context(), name, "orders", envelope.Event{Data: []byte(textJSON), ContentType: "application/json"}))
 	for _, status := range []int{http.StatusInternalServerError, http.StatusOK} {
 		e := next(t, events)
 		var got struct{ Source, Topic, Data string }

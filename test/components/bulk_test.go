@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -45,7 +46,7 @@ func rawEntries(n int) (entries []pubsub.Entry, ids []string) {
 	for i := range n {
 		id := fmt.Sprintf("%03d", i)
 		ids = append(ids, id)
-		entries = append(entries, pubsub.Entry{ID: id, Event: pubsub.Event{Data: []byte(id), Metadata: settings{"rawPayload": "true"}}})
+		entries = append(entries, pubsub.Entry{ID: id, Event: envelope.Event{Data: []byte(id), Metadata: settings{"rawPayload": "true"}}})
 	}
 	return entries, ids
 }

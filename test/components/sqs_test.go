@@ -13,7 +13,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/library"
 )
 
@@ -33,7 +33,7 @@ func (a aws) slowHandler(t *testing.T) {
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: s}}))
 	defer d.Close()
 	ctx, cancel := context.WithCancel(t.Context())
-	events, end, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "slow"}, false)
+	events, end, err := d.(broker.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "slow"}, false)
 	require.NoError(t, err)
 	defer end()
 	defer cancel()

@@ -11,15 +11,15 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/statetest"
 )
 
 // ackWait is how long a consumer has for a message before the broker delivers it again.
 const ackWait = 30 * time.Second
 
-// broker is the model of a durable broker, with a queue for each topic and consumer group.
-type broker struct {
+// brokerServer is the model of a durable broker, with a queue for each topic and consumer group.
+type brokerServer struct {
 	mu     sync.Mutex
 	queues map[string]map[string][]*queued // by topic, and then by group
 	// published has all messages by topic, also those that a restore has taken from the queues.
@@ -48,12 +48,12 @@ type queued struct {
 
 type subscription struct{ topic, group string }
 
-func newBroker() *broker {
-	return &broker{queues: map[string]map[string][]*queued{}, published: map[string][]*message{}, changed: make(chan struct{})}
+func newBroker() *brokerServer {
+	return &brokerServer{queues: map[string]map[string][]*queued{}, published: map[string][]*message{}, changed: make(chan struct{})}
 }
 
 // change runs f with the lock, and wakes the consumers.
-func (b *broker) change(f func()) {
+func (b *brokerServer) change(f func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f()
@@ -62,7 +62,7 @@ func (b *broker) change(f func()) {
 }
 
 // declare creates the queue of a group, unless it exists.
-func (b *broker) declare(topic, group string) {
+func (b *brokerServer) declare(topic, group string) {
 	b.change(func() {
 		if b.queues[topic] == nil {
 			b.queues[topic] = map[string][]*queued{}
@@ -73,7 +73,7 @@ func (b *broker) declare(topic, group string) {
 	})
 }
 
-func (b *broker) publish(m contrib.NewMessage) {
+func (b *brokerServer) publish(m contrib.NewMessage) {
 	b.change(func() {
 		stored := &message{NewMessage: m, id: strconv.Itoa(len(b.published[m.Topic])), at: time.Now()}
 		b.published[m.Topic] = append(b.published[m.Topic], stored)
@@ -83,14 +83,14 @@ func (b *broker) publish(m contrib.NewMessage) {
 	})
 }
 
-func (b *broker) messages(topic string) []*message {
+func (b *brokerServer) messages(topic string) []*message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.published[topic])
 }
 
 // backlog counts the messages that a group has not acknowledged.
-func (b *broker) backlog(group string) (count int) {
+func (b *brokerServer) backlog(group string) (count int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, groups := range b.queues {
@@ -100,7 +100,7 @@ func (b *broker) backlog(group string) (count int) {
 }
 
 // backup returns a function that gives the queues their present messages back.
-func (b *broker) backup() (restore func()) {
+func (b *brokerServer) backup() (restore func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	saved := map[subscription][]*queued{}
@@ -123,7 +123,7 @@ func (b *broker) backup() (restore func()) {
 }
 
 // await returns true when a message is available, and false when the context ends.
-func (b *broker) await(ctx context.Context, s *subscription) bool {
+func (b *brokerServer) await(ctx context.Context, s *subscription) bool {
 	for ctx.Err() == nil {
 		b.mu.Lock()
 		wait, changed := 24*time.Hour, b.changed
@@ -144,7 +144,7 @@ func (b *broker) await(ctx context.Context, s *subscription) bool {
 }
 
 // take returns the oldest available message and its number of failures, or nil.
-func (b *broker) take(s *subscription) (*queued, int) {
+func (b *brokerServer) take(s *subscription) (*queued, int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, q := range b.queues[s.topic][s.group] {
@@ -162,7 +162,7 @@ func (b *broker) take(s *subscription) (*queued, int) {
 // brokerDriver is the driver of one sidecar. The block pulls its events, so it needs no Subscribe.
 type brokerDriver struct {
 	contrib.PubSub
-	broker *broker
+	broker *brokerServer
 	link   statetest.Link
 	group  string
 }
@@ -173,8 +173,8 @@ func (*brokerDriver) GetComponentMetadata() metadata.MetadataMap { return nil }
 
 func (*brokerDriver) Close() error { return nil }
 
-func (*brokerDriver) Behaviour() pubsub.Behaviour {
-	return pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: 10}
+func (*brokerDriver) Behaviour() broker.Behaviour {
+	return broker.Behaviour{Redelivery: broker.Counted, Durable: true, KeepsOrder: true, Parallel: 10}
 }
 
 // write changes the broker through the link.
@@ -190,7 +190,7 @@ func (d *brokerDriver) Publish(ctx context.Context, r *contrib.PublishRequest) e
 	return d.write(ctx, func() { d.broker.publish(m) })
 }
 
-func (d *brokerDriver) Receive(ctx context.Context, r contrib.SubscribeRequest, _ bool) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+func (d *brokerDriver) Receive(ctx context.Context, r contrib.SubscribeRequest, _ bool) (iter.Seq2[*broker.Delivery, error], func(), error) {
 	b, s := d.broker, &subscription{r.Topic, d.group}
 	if err := d.link(ctx, false, func() error { b.declare(s.topic, s.group); return nil }); err != nil {
 		return nil, nil, err
@@ -200,7 +200,7 @@ func (d *brokerDriver) Receive(ctx context.Context, r contrib.SubscribeRequest, 
 		defer cancel()
 		return d.write(ctx, func() { b.change(change) })
 	}
-	events := func(yield func(*pubsub.Delivery, error) bool) {
+	events := func(yield func(*broker.Delivery, error) bool) {
 		for b.await(ctx, s) {
 			var q *queued
 			var failures int
@@ -223,8 +223,8 @@ func (d *brokerDriver) Receive(ctx context.Context, r contrib.SubscribeRequest, 
 	return events, func() { _ = settle(handBack) }, nil
 }
 
-func (d *brokerDriver) delivery(s *subscription, q *queued, failures int, settle func(func()) error) *pubsub.Delivery {
-	return &pubsub.Delivery{
+func (d *brokerDriver) delivery(s *subscription, q *queued, failures int, settle func(func()) error) *broker.Delivery {
+	return &broker.Delivery{
 		NewMessage: new(q.NewMessage), ID: q.id, Failures: failures,
 		Acknowledge: func() error {
 			return settle(func() {

@@ -25,7 +25,7 @@ import (
 // backends are the models as one sidecar reaches them.
 type backends struct {
 	store                 *statetest.Model
-	broker                *broker
+	broker                *brokerServer
 	storeLink, brokerLink statetest.Link
 	// world has the pods for the name resolver.
 	world *world

@@ -36,7 +36,7 @@ type world struct {
 	store                     statetest.Model
 	capacity                  *capacity
 	ledger                    *ledger
-	broker                    *broker
+	broker                    *brokerServer
 	storeServer, brokerServer *server
 	placement, scheduler      *service
 	schedulerData             atomic.Pointer[storetest.Memory]

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -146,9 +147,9 @@ func TestDynamoDBScansOnlyOnDemand(t *testing.T) {
 	store, err := c.ActorStore()
 	require.NoError(t, err)
 	require.False(t, store.Scannable)
-	require.ErrorIs(t, c.ScanActors(t.Context(), "type", "metadata", nil), state.ErrCannotList)
+	require.ErrorIs(t, c.ScanActors(t.Context(), "type", "metadata", nil), stateerr.ErrCannotList)
 	_, err = c.ListActorKeys(t.Context(), "type", "1", state.KeysRequest{Limit: 1})
-	require.ErrorIs(t, err, state.ErrCannotList)
+	require.ErrorIs(t, err, stateerr.ErrCannotList)
 	require.Empty(t, m.seen())
 
 	_, err = c.Keys(t.Context(), "statestore", state.KeysRequest{Limit: 1})

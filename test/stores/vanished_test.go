@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
@@ -160,7 +161,7 @@ func (m mySQLServer) vanish(t *testing.T) (finish func()) {
 		c := newClient(t, m.store("vanished"))
 		c.want("a", "0")
 		eventually.NoError(t, eventually.Limit, func() error { return c.save(jsonValue("a", "3")) })
-		assert.True(t, state.Unanswered(<-vanished))
+		assert.True(t, store.Unanswered(<-vanished))
 	}
 }
 

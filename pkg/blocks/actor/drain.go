@@ -3,12 +3,12 @@ package actor
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-var _ testhooks.Drainer = (*Block)(nil)
+var _ testapi.Drainer = (*Block)(nil)
 
-// Drain implements testhooks.Drainer. It ends all timers, and makes the app forget all actors.
+// Drain implements testapi.Drainer. It ends all timers, and makes the app forget all actors.
 func (b *Block) Drain(context.Context) (found int, err error) {
 	if b.placement == nil {
 		return 0, nil

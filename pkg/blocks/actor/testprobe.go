@@ -5,20 +5,20 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-var _ testhooks.Prober = (*Block)(nil)
+var _ testapi.Prober = (*Block)(nil)
 
-// Probe implements testhooks.Prober.
-func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+// Probe implements testapi.Prober.
+func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	if b.placement != nil && !p.OnlyWaiters {
 		b.timers.probe(p, s)
 		b.host.Probe(ctx, p, s)
 	}
 }
 
-func (ts *timers) probe(p testhooks.Probe, s *testhooks.Status) {
+func (ts *timers) probe(p testapi.Probe, s *testapi.Status) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	now := ts.clock.Now()
@@ -31,10 +31,10 @@ func (ts *timers) probe(p testhooks.Probe, s *testhooks.Status) {
 				return fmt.Sprintf("the timer %s of the actor %s/%s", t.firing.name, t.actor.Type, t.actor.ID)
 			}
 			if !t.due.After(now) {
-				s.Add(testhooks.Running, name()+" fires")
+				s.Add(testapi.Running, name()+" fires")
 				continue
 			}
-			s.Plan(p, testhooks.Series{
+			s.Plan(p, testapi.Series{
 				Name: name, First: t.due,
 				Next:  func(previous time.Time, done uint32) (time.Time, bool) { return t.plan.Next(previous, t.done+done) },
 				After: func(at time.Time) (time.Time, bool) { return t.plan.NextAfter(t.due, at, t.done) },

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/binarystore/binarystoretest"
 	"github.com/hyperdapr/dapr/pkg/drivers/binarystore/inmemory"
 	"github.com/hyperdapr/dapr/pkg/drivers/binarystore/localstorage"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
@@ -199,7 +200,7 @@ func TestAResetEmptiesOnlyTheStoresOfTheTestRun(t *testing.T) {
 		remains    []byte
 	}{{inTestRun{}, "true", nil}, {inTestRun{}, "", []byte("text")}, {nil, "true", []byte("text")}} {
 		s := binarystoretest.Store{Block: binarystore.New(binarystore.Options{Hooks: tt.hooks, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})}
-		settings := map[string]string{"rootPath": t.TempDir(), testhooks.DisposableSetting: tt.disposable}
+		settings := map[string]string{"rootPath": t.TempDir(), testapi.DisposableSetting: tt.disposable}
 		require.NoError(t, s.Components().Open(t.Context(), component.Spec{Name: files, Type: "binarystore.localstorage", Metadata: settings}))
 		require.NoError(t, s.Put(t.Context(), "file", strings.NewReader("text")))
 		_, err := s.Drain(t.Context())

@@ -6,7 +6,6 @@ import (
 
 	contrib "github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/kit/cron"
-	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/binding/cronjob"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
@@ -14,9 +13,6 @@ import (
 )
 
 const cronType = "bindings.cron"
-
-// NewCron returns the driver of bindings.cron.
-func NewCron(log logger.Logger) Driver { return cronjob.NewDriver(log) }
 
 // replaceCron replaces the input of a cron binding. The library's driver has checked the schedule, but would
 // miscalculate it on days without a midnight.

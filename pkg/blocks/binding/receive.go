@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -29,7 +30,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -171,7 +171,7 @@ func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResp
 	}
 	send := func(ctx context.Context) ([]byte, error) { return r.block.send(ctx, r.name, r.in, event) }
 	response, err = r.deliver(ctx, eventCtx, event, send)
-	if hooks := r.block.o.Hooks; err == nil && hooks != nil && hooks.Duplicates(eventCtx, testhooks.Site{Component: r.name, Name: r.name}) {
+	if hooks := r.block.o.Hooks; err == nil && hooks != nil && hooks.Duplicates(eventCtx, testapi.Site{Component: r.name, Name: r.name}) {
 		return outbound.Call(eventCtx, r.in.events, 0, send)
 	}
 	return response, err

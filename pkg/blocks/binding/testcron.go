@@ -8,10 +8,11 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/kit/cron"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
-var _ testhooks.Prober = (*Block)(nil)
+var _ testapi.Prober = (*Block)(nil)
 
 // testCron makes the events of a cron binding under "dapr test". The library's driver does not say when it fires
 // next, or whether it is about to.
@@ -48,7 +49,7 @@ func (c *testCron) Read(ctx context.Context, handler contrib.Handler) error {
 }
 
 // series returns the firings from the planned one on.
-func (c *testCron) series(name string, planned *time.Time) testhooks.Series {
+func (c *testCron) series(name string, planned *time.Time) testapi.Series {
 	after := func(t time.Time) (time.Time, bool) {
 		if every, ok := c.schedule.(cron.ConstantDelaySchedule); ok && every.Delay > 0 { // it counts from a firing
 			t = t.Add(-(t.Sub(*planned) % every.Delay))
@@ -56,7 +57,7 @@ func (c *testCron) series(name string, planned *time.Time) testhooks.Series {
 		t = c.schedule.Next(t)
 		return t, !t.IsZero()
 	}
-	return testhooks.Series{
+	return testapi.Series{
 		Name: func() string { return name }, First: *planned, After: after,
 		Next: func(previous time.Time, _ uint32) (time.Time, bool) {
 			t := c.schedule.Next(previous)
@@ -66,8 +67,8 @@ func (c *testCron) series(name string, planned *time.Time) testhooks.Series {
 	}
 }
 
-// Probe implements testhooks.Prober.
-func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status) {
+// Probe implements testapi.Prober.
+func (b *Block) Probe(_ context.Context, p testapi.Probe, s *testapi.Status) {
 	for _, name := range b.bindings.Names() {
 		open, err := b.bindings.Get(name)
 		if err != nil {
@@ -77,7 +78,7 @@ func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status)
 		open.Release()
 		what := "the cron binding " + name
 		if c, ok := input.(*appCron); ok && c.isStarting() { // the scheduler reports its ticks
-			s.Add(testhooks.Running, what+" is not ready")
+			s.Add(testapi.Running, what+" is not ready")
 		}
 		c, ok := input.(*testCron)
 		if !ok {
@@ -85,10 +86,10 @@ func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status)
 		}
 		switch next := c.next.Load(); {
 		case next == nil:
-			s.Add(testhooks.Running, what+" is not ready")
+			s.Add(testapi.Running, what+" is not ready")
 		case next.IsZero():
 		case !next.After(c.hooks.Now()):
-			s.Add(testhooks.Running, what+" fires")
+			s.Add(testapi.Running, what+" fires")
 		default:
 			s.Plan(p, c.series(what, next))
 		}

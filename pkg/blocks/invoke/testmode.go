@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
@@ -36,8 +37,8 @@ func (b *Block) injectFaults(ctx context.Context, hooks testhooks.Hooks, req *ap
 
 // injectTargetFaults applies the faults of an endpoint, or of this sidecar's app if target is empty.
 func injectTargetFaults(ctx context.Context, hooks testhooks.Hooks, target string, isGRPC bool, req *app.Request) (*app.Response, error) {
-	err := hooks.Disturb(ctx, testhooks.Site{App: target, Name: req.Path})
-	injected, ok := errors.AsType[testhooks.Injected](err)
+	err := hooks.Disturb(ctx, testapi.Site{App: target, Name: req.Path})
+	injected, ok := errors.AsType[testapi.Injected](err)
 	if !ok {
 		return nil, err
 	}
@@ -60,7 +61,7 @@ func skipBody(ctx context.Context, body io.Reader) {
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		_, _ = io.CopyN(io.Discard, body, testhooks.MaxContent+1) // the record says if it is incomplete
+		_, _ = io.CopyN(io.Discard, body, testapi.MaxContent+1) // the record says if it is incomplete
 	}()
 	select {
 	case <-read:
@@ -71,8 +72,8 @@ func skipBody(ctx context.Context, body io.Reader) {
 
 // injectProxiedFaults applies the faults of this sidecar's app to a proxied call.
 func injectProxiedFaults(ctx context.Context, hooks testhooks.Hooks, p *proxied) (*proxyResponse, error) {
-	err := hooks.Disturb(ctx, testhooks.Site{Name: p.method})
-	if injected, ok := errors.AsType[testhooks.Injected](err); ok {
+	err := hooks.Disturb(ctx, testapi.Site{Name: p.method})
+	if injected, ok := errors.AsType[testapi.Injected](err); ok {
 		return &proxyResponse{failure: status.Error(apierror.GRPCCode(int(injected)), injected.Error()), end: func() {}}, nil
 	}
 	return nil, status.FromContextError(err).Err()
@@ -96,7 +97,7 @@ func (s *seenBody) Read(p []byte) (int, error) {
 	n, err := s.source.Read(p)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.data) <= testhooks.MaxContent {
+	if len(s.data) <= testapi.MaxContent {
 		s.data = append(s.data, p[:n]...)
 	}
 	s.ended = s.ended || errors.Is(err, io.EOF)
@@ -112,7 +113,7 @@ func recorded(hooks testhooks.Hooks, to string, req *app.Request, attempt sendAt
 	if req.Body != nil {
 		req.Body = seen
 	}
-	about, length := testhooks.Call{To: to, Verb: req.Verb, Method: strings.TrimPrefix(req.Path, "/"), Query: req.Query}, req.ContentLength
+	about, length := testapi.Call{To: to, Verb: req.Verb, Method: strings.TrimPrefix(req.Path, "/"), Query: req.Query}, req.ContentLength
 	return func(ctx context.Context, a *attempts) (*app.Response, error) {
 		call := about
 		call.Time = hooks.Now()
@@ -138,7 +139,7 @@ func (b *Block) recordedProxy(to string, attempt proxyAttempt) proxyAttempt {
 		return attempt
 	}
 	return func(ctx context.Context, p *proxied) (*proxyResponse, error) {
-		call := testhooks.Call{Time: hooks.Now(), To: to, Method: strings.TrimPrefix(p.method, "/"), Truncated: true}
+		call := testapi.Call{Time: hooks.Now(), To: to, Method: strings.TrimPrefix(p.method, "/"), Truncated: true}
 		resp, err := attempt(ctx, p)
 		if call.Error = reason(ctx, err); err == nil {
 			call.Status, call.Injected = new(resp.Failure()), resp.injected()

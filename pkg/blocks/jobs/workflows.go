@@ -17,11 +17,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -78,7 +78,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	ctx, link, span := b.o.Tracer.Start(ctx, trace.SpanKindConsumer, "job/"+name, tracing.Link{}, attribute.String("dapr.job.name", name))
 	start, err := startOf(firing)
 	if err == nil {
-		faults := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testhooks.Site{Name: name})}
+		faults := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testapi.Site{Name: name})}
 		err = outbound.Do(tracing.NewContext(ctx, link), &faults, 0, func(ctx context.Context) error { return b.o.Workflows.Start(ctx, start) })
 	}
 	if errors.Is(err, events.ErrOverlap) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/inmemory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -60,7 +61,7 @@ func BenchmarkPublishAndReceive(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range b.N {
-		if err := block.Publish(ctx, "p", "t", pubsub.Event{Data: data, ContentType: "application/json"}); err != nil {
+		if err := block.Publish(ctx, "p", "t", envelope.Event{Data: data, ContentType: "application/json"}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -9,17 +9,15 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 )
-
-// Failure is an entry that was not published, with its ID and the error.
-type Failure = broker.Failure
 
 // Entry is one event of a bulk request.
 type Entry struct {
 	// ID identifies the event in the request.
 	ID string
-	Event
+	envelope.Event
 }
 
 // BulkPublish sends several events to a topic, in order. An error means that no event was sent. Delayed events go to the
@@ -28,7 +26,7 @@ type Entry struct {
 // A driver that is a contrib.BulkPublisher gets one batch after the other, each with the component's timeout, and with
 // all metadata in the entries. The driver sends the entries in order, and names the entries that the broker may lack. An
 // error that names no entry fails the whole batch. A declared retry has only the failed entries.
-func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries []Entry) ([]Failure, error) {
+func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries []Entry) ([]broker.Failure, error) {
 	open, err := b.openTopic(pubsub, topic)
 	if err != nil {
 		return nil, err
@@ -38,7 +36,7 @@ func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries [
 	seen := make(map[string]bool, len(entries))
 	messages := make([]contrib.BulkMessageEntry, 0, len(entries))
 	var stored []*delayed.Request
-	var failed []Failure
+	var failed []broker.Failure
 	keys := make(map[string]bool)
 	for i := range entries {
 		e := &entries[i]
@@ -49,7 +47,7 @@ func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries [
 		data, l, err := b.prepare(br, topic, &e.Event)
 		switch {
 		case errors.Is(err, errInvalidDelay) && len(failed) < len(entries)-1:
-			failed = append(failed, Failure{ID: e.ID, Err: err})
+			failed = append(failed, broker.Failure{ID: e.ID, Err: err})
 		case err != nil:
 			return nil, err
 		case l == nil:
@@ -69,7 +67,7 @@ func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries [
 	}
 	for i, err := range b.delayed.StoreAll(ctx, br, stored) {
 		if err != nil {
-			failed = append(failed, Failure{ID: stored[i].EntryID, Err: errDelay(stored[i], err)})
+			failed = append(failed, broker.Failure{ID: stored[i].EntryID, Err: errDelay(stored[i], err)})
 		}
 	}
 	b.metrics.PublishBulk(br.Name, topic, start, len(entries), len(failed))

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -52,11 +53,11 @@ func openBulk(t *testing.T) (*Block, *broker.Broker, *bulkFake) {
 }
 
 // publishNumbers publishes n entries of the size, whose IDs count from 0.
-func publishNumbers(t *testing.T, b *Block, n, size int) []Failure {
+func publishNumbers(t *testing.T, b *Block, n, size int) []broker.Failure {
 	t.Helper()
 	entries := make([]Entry, n)
 	for i := range entries {
-		entries[i] = Entry{ID: strconv.Itoa(i), Event: Event{Data: make([]byte, size), Metadata: map[string]string{"rawPayload": "true"}}}
+		entries[i] = Entry{ID: strconv.Itoa(i), Event: envelope.Event{Data: make([]byte, size), Metadata: map[string]string{"rawPayload": "true"}}}
 	}
 	failed, err := b.BulkPublish(t.Context(), "pubsub", "t", entries)
 	require.NoError(t, err)
@@ -100,12 +101,12 @@ func TestEachEntryOfABatchHasItsResult(t *testing.T) {
 	for name, tt := range map[string]struct {
 		named failures
 		err   error
-		want  []Failure
+		want  []broker.Failure
 	}{
-		"named":         {failures{{EntryId: "2"}, {EntryId: "0", Error: errOwn}}, errAll, []Failure{{ID: "0", Err: errOwn}, {ID: "2", Err: errAll}}},
-		"without error": {failures{{EntryId: "1"}}, nil, []Failure{{ID: "1", Err: broker.ErrNoReason}}},
-		"without names": {nil, errAll, []Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
-		"unknown name":  {failures{{EntryId: "x"}}, errAll, []Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
+		"named":         {failures{{EntryId: "2"}, {EntryId: "0", Error: errOwn}}, errAll, []broker.Failure{{ID: "0", Err: errOwn}, {ID: "2", Err: errAll}}},
+		"without error": {failures{{EntryId: "1"}}, nil, []broker.Failure{{ID: "1", Err: broker.ErrNoReason}}},
+		"without names": {nil, errAll, []broker.Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
+		"unknown name":  {failures{{EntryId: "x"}}, errAll, []broker.Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
 	} {
 		b, _, f := openBulk(t)
 		f.respond = func(context.Context, []string) (contrib.BulkPublishResponse, error) {
@@ -125,7 +126,7 @@ func TestARetryHasOnlyTheFailedEntries(t *testing.T) {
 		}
 		return res, errFull
 	}
-	require.Equal(t, []Failure{{ID: "2", Err: errFull}}, publishNumbers(t, b, 3, 1))
+	require.Equal(t, []broker.Failure{{ID: "2", Err: errFull}}, publishNumbers(t, b, 3, 1))
 	require.Equal(t, [][]string{{"0", "1", "2"}, {"1", "2"}}, f.batches)
 }
 
@@ -135,6 +136,6 @@ func TestBulkPublishToASilentBroker(t *testing.T) {
 	f.err = fmt.Errorf("%w within 5s", outbound.ErrTimeout)
 	failed, err := b.BulkPublish(t.Context(), "pubsub", "t", []Entry{{ID: "1"}, {ID: "2"}, {ID: "3"}})
 	require.NoError(t, err)
-	require.Equal(t, []Failure{{ID: "1", Err: f.err}, {ID: "2", Err: f.err}, {ID: "3", Err: f.err}}, failed)
+	require.Equal(t, []broker.Failure{{ID: "1", Err: f.err}, {ID: "2", Err: f.err}, {ID: "3", Err: f.err}}, failed)
 	require.Len(t, f.published, 1)
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -19,7 +20,7 @@ import (
 
 // absentScheduler does not respond.
 type absentScheduler struct {
-	Scheduler
+	delayed.Scheduler
 	inUse bool
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -20,13 +21,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// Scheduler keeps delayed events. *schedulerclient.Client implements the interface, and describes the methods.
-type Scheduler = delayed.Scheduler
-
 // prepare returns either the message for the broker, or a request for the scheduler if the metadata delays or cancels
 // the event. Options such as deliverAfter are removed from the event's metadata, unless the broker delays the event
 // itself.
-func (b *Block) prepare(br *broker.Broker, topic string, e *Event) (message []byte, l *delayed.Request, err error) {
+func (b *Block) prepare(br *broker.Broker, topic string, e *envelope.Event) (message []byte, l *delayed.Request, err error) {
 	b.publishSpelling.Check(e.Metadata)
 	var r delayedevent.Request
 	if delayedevent.Named(e.Metadata) != "" && !delaysItself(br, e.Metadata) {
@@ -72,7 +70,7 @@ func (b *Block) publishLater(ctx context.Context, br *broker.Broker, l *delayed.
 // key. Unlike Publish, the call succeeds while the component is missing or forbids the topic: the event then waits in
 // the scheduler. The call fails once half of the namespace's quota is used, so that the events for a dead broker leave
 // room for other work.
-func (b *Block) PublishEventually(ctx context.Context, pubsub, topic, key string, e Event) error {
+func (b *Block) PublishEventually(ctx context.Context, pubsub, topic, key string, e envelope.Event) error {
 	unopened := &broker.Broker{Name: pubsub, Hooks: b.o.Hooks}
 	message, err := b.encode(unopened, topic, &e, time.Time{})
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -17,7 +19,7 @@ import (
 
 // refusingScheduler fails each change with a code.
 type refusingScheduler struct {
-	Scheduler
+	delayed.Scheduler
 	code codes.Code
 }
 
@@ -47,7 +49,7 @@ func TestErrorsOfTheSchedulerReachThePublisher(t *testing.T) {
 			"cancel the delayed event": {"deliverKey": "k", "deliverCancel": "true"},
 		} {
 			var e *apierror.Error
-			require.ErrorAs(t, b.Publish(t.Context(), "pubsub", "t", Event{Metadata: metadata}), &e)
+			require.ErrorAs(t, b.Publish(t.Context(), "pubsub", "t", envelope.Event{Metadata: metadata}), &e)
 			assert.Equal(t, "cannot "+verb+" for topic t in pubsub pubsub: refused", e.Message)
 			assert.Equal(t, "ERR_PUBSUB_DELAY", e.Code)
 			assert.Equal(t, tt.grpc, e.GRPC, tt.scheduler)

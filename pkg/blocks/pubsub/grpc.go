@@ -31,7 +31,7 @@ type rpc struct {
 
 // PublishEvent implements the Dapr service.
 func (r rpc) PublishEvent(ctx context.Context, in *runtimev1.PublishEventRequest) (*emptypb.Empty, error) {
-	err := r.block.Publish(ctx, in.GetPubsubName(), in.GetTopic(), Event{
+	err := r.block.Publish(ctx, in.GetPubsubName(), in.GetTopic(), envelope.Event{
 		Data: in.GetData(), ContentType: in.GetDataContentType(), Metadata: in.GetMetadata(), Trace: traceOfCall(ctx), Baggage: baggageOfCall(ctx),
 	})
 	if err != nil {
@@ -46,7 +46,7 @@ func (r rpc) BulkPublishEvent(ctx context.Context, in *runtimev1.BulkPublishRequ
 	callBaggage := baggageOfCall(ctx)
 	entries := make([]Entry, len(in.GetEntries()))
 	for i, e := range in.GetEntries() {
-		entries[i] = Entry{ID: e.GetEntryId(), Event: Event{
+		entries[i] = Entry{ID: e.GetEntryId(), Event: envelope.Event{
 			Data: e.GetEvent(), ContentType: e.GetContentType(), Metadata: merge(in.GetMetadata(), e.GetMetadata()), Trace: trace, Baggage: callBaggage,
 		}}
 	}
@@ -93,12 +93,12 @@ func baggageOfCall(ctx context.Context) string {
 }
 
 // traceOfCall returns the trace context of a gRPC call.
-func traceOfCall(ctx context.Context) Trace {
+func traceOfCall(ctx context.Context) envelope.Trace {
 	first := func(name string) string {
 		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
 			return values[0]
 		}
 		return ""
 	}
-	return Trace{Parent: first(envelope.TraceParentKey), State: first(envelope.TraceStateKey)}
+	return envelope.Trace{Parent: first(envelope.TraceParentKey), State: first(envelope.TraceStateKey)}
 }

@@ -45,7 +45,7 @@ func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	err = b.Publish(r.Context(), httpapi.Param(r, "pubsub"), httpapi.Param(r, "topic"), Event{
+	err = b.Publish(r.Context(), httpapi.Param(r, "pubsub"), httpapi.Param(r, "topic"), envelope.Event{
 		Data: body, ContentType: r.Header.Get("Content-Type"), Metadata: httpapi.Metadata(r), Trace: traceOfRequest(r), Baggage: baggageOfRequest(r),
 	})
 	if err != nil {
@@ -54,8 +54,8 @@ func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {
 	return httpapi.Empty(w)
 }
 
-func traceOfRequest(r *http.Request) Trace {
-	return Trace{Parent: r.Header.Get(envelope.TraceParentKey), State: r.Header.Get(envelope.TraceStateKey)}
+func traceOfRequest(r *http.Request) envelope.Trace {
+	return envelope.Trace{Parent: r.Header.Get(envelope.TraceParentKey), State: r.Header.Get(envelope.TraceStateKey)}
 }
 
 func baggageOfRequest(r *http.Request) string {
@@ -95,7 +95,7 @@ func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return errEnvelope(pubsub, topic, b.o.AppID, err)
 		}
-		entries[i] = Entry{ID: e.EntryID, Event: Event{Data: data, ContentType: e.ContentType, Metadata: merge(query, e.Metadata), Trace: trace, Baggage: baggageOfRequest(r)}}
+		entries[i] = Entry{ID: e.EntryID, Event: envelope.Event{Data: data, ContentType: e.ContentType, Metadata: merge(query, e.Metadata), Trace: trace, Baggage: baggageOfRequest(r)}}
 	}
 	failed, err := b.BulkPublish(r.Context(), pubsub, topic, entries)
 	if err != nil {

@@ -59,7 +59,7 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 }
 
 // inspecting returns a handler that opens the broker of a request for h, and turns errors of the driver into errors of the API.
-func (b *Block) inspecting(h func(*http.Request, *broker.Broker, Inspector) (any, error)) func(*http.Request) (any, error) {
+func (b *Block) inspecting(h func(*http.Request, *broker.Broker, broker.Inspector) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		name := httpapi.Param(r, "pubsub")
 		open, err := b.open(name)
@@ -67,7 +67,7 @@ func (b *Block) inspecting(h func(*http.Request, *broker.Broker, Inspector) (any
 			return nil, err
 		}
 		defer open.Release()
-		in, ok := open.Component.PubSub.(Inspector)
+		in, ok := open.Component.PubSub.(broker.Inspector)
 		if !ok {
 			return nil, inspect.Errorf(http.StatusNotImplemented, "pubsub %s: %s", name, inspect.CannotInspect)
 		}
@@ -124,7 +124,7 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 			continue // a broker that is not open has no running subscriptions
 		}
 		br := open.Component
-		_, inspectable := br.PubSub.(Inspector)
+		_, inspectable := br.PubSub.(broker.Inspector)
 		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: br.Scopes.RestrictReading()})
 		for topic, consumers := range b.visibleConsumers(br) {
 			c := consumers[0]
@@ -138,7 +138,7 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 }
 
 // listAll lists the subscribers that one broker has, of all apps.
-func (b *Block) listAll(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
+func (b *Block) listAll(r *http.Request, br *broker.Broker, in broker.Inspector) (any, error) {
 	l := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}
 	wanted := httpapi.Query(r, "topic")
 	if wanted != "" {
@@ -166,7 +166,7 @@ func pageLimit(r *http.Request) (int, error) {
 	return limit, nil
 }
 
-func (b *Block) peek(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
+func (b *Block) peek(r *http.Request, br *broker.Broker, in broker.Inspector) (any, error) {
 	ctx := r.Context()
 	topic := httpapi.Query(r, "topic")
 	if err := checkRead(br, topic); err != nil {
@@ -190,7 +190,7 @@ func (b *Block) peek(r *http.Request, br *broker.Broker, in Inspector) (any, err
 			err = inspect.Peek(br, topic, in.Stored(ctx, br.Prefix+topic, after), p)
 			break
 		}
-		events := in.Waiting(ctx, Subscriber{Topic: br.Prefix + topic, Consumer: consumerID}, after)
+		events := in.Waiting(ctx, broker.Subscriber{Topic: br.Prefix + topic, Consumer: consumerID}, after)
 		err = inspect.Peek(br, topic, events, p)
 	case topicapi.Stored:
 		events := in.Stored(ctx, br.Prefix+topic, after)
@@ -203,7 +203,7 @@ func (b *Block) peek(r *http.Request, br *broker.Broker, in Inspector) (any, err
 	return p.Page, err
 }
 
-func (b *Block) peekDeadLetters(ctx context.Context, br *broker.Broker, in Inspector, topic string, after Position, p *inspect.Pager) error {
+func (b *Block) peekDeadLetters(ctx context.Context, br *broker.Broker, in broker.Inspector, topic string, after broker.Position, p *inspect.Pager) error {
 	c, err := b.deadLetterConsumer(br, topic)
 	if err != nil {
 		return err
@@ -230,7 +230,7 @@ var (
 	unsubscribeForm = jsonbody.New(jsonbody.Rules{Guarded: true}, topicapi.Unsubscribe{})
 )
 
-func (b *Block) replay(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
+func (b *Block) replay(r *http.Request, br *broker.Broker, in broker.Inspector) (any, error) {
 	var req topicapi.Replay
 	if err := httpapi.DecodeJSON(r, replayForm.Of(&req)); err != nil {
 		return nil, err
@@ -255,7 +255,7 @@ func (b *Block) replay(r *http.Request, br *broker.Broker, in Inspector) (any, e
 	return inspect.ReplayDeadLetters(r.Context(), c, in, &req, after)
 }
 
-func (b *Block) purge(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
+func (b *Block) purge(r *http.Request, br *broker.Broker, in broker.Inspector) (any, error) {
 	var req topicapi.Purge
 	if err := httpapi.DecodeJSON(r, purgeForm.Of(&req)); err != nil {
 		return nil, err
@@ -277,7 +277,7 @@ func (b *Block) purge(r *http.Request, br *broker.Broker, in Inspector) (any, er
 	if held, only := b.heldByBroadcasts(br, req.Topic); only {
 		return topicapi.Purged{Removed: held, AtLeast: true}, nil
 	}
-	count, err := in.Backlog(r.Context(), Subscriber{Topic: br.Prefix + req.Topic, Consumer: br.ConsumerID})
+	count, err := in.Backlog(r.Context(), broker.Subscriber{Topic: br.Prefix + req.Topic, Consumer: br.ConsumerID})
 	if err != nil {
 		return nil, err
 	}
@@ -289,7 +289,7 @@ func (b *Block) purge(r *http.Request, br *broker.Broker, in Inspector) (any, er
 }
 
 // unsubscribe removes a subscriber that was given up. It may belong to another app, which has no sidecar any more.
-func (b *Block) unsubscribe(r *http.Request, br *broker.Broker, in Inspector) (any, error) {
+func (b *Block) unsubscribe(r *http.Request, br *broker.Broker, in broker.Inspector) (any, error) {
 	var req topicapi.Unsubscribe
 	if err := httpapi.DecodeJSON(r, unsubscribeForm.Of(&req)); err != nil {
 		return nil, err
@@ -305,7 +305,7 @@ func (b *Block) unsubscribe(r *http.Request, br *broker.Broker, in Inspector) (a
 	if isSubscribed && req.Consumer == br.ConsumerID {
 		return nil, inspect.Errorf(http.StatusConflict, "the app still subscribes to the topic %s: remove its subscription first", req.Topic)
 	}
-	subscriber := Subscriber{Topic: br.Prefix + req.Topic, Consumer: req.Consumer}
+	subscriber := broker.Subscriber{Topic: br.Prefix + req.Topic, Consumer: req.Consumer}
 	all, err := in.Subscribers(r.Context(), subscriber.Topic)
 	if err != nil {
 		return nil, err

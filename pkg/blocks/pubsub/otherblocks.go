@@ -26,7 +26,7 @@ func (b *Block) MayPublish(pubsub, topic string) error {
 
 // PublishCloudEvent publishes a CloudEvent and adds the fields that it lacks.
 func (b *Block) PublishCloudEvent(ctx context.Context, pubsub, topic string, event []byte) error {
-	return b.Publish(ctx, pubsub, topic, Event{Data: event, ContentType: envelope.ContentType})
+	return b.Publish(ctx, pubsub, topic, envelope.Event{Data: event, ContentType: envelope.ContentType})
 }
 
 // SendInternal sends a JSON object to the sidecars of this app. Scopes do not apply, because no app sees the message.

@@ -18,12 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// Event is what an app publishes: Data, with its ContentType, Metadata, Trace and Baggage.
-type Event = envelope.Event
-
-// Trace is a W3C trace context.
-type Trace = envelope.Trace
-
 // publishMetadata has the names that the sidecar reads in the metadata of a publish. A similar name causes a warning.
 var publishMetadata = nearmiss.Names{
 	Of:    "the metadata of a publish",
@@ -36,7 +30,7 @@ var publishMetadata = nearmiss.Names{
 
 // Publish sends an event to a topic, and returns when the broker has the event. For a delayed event, Publish returns
 // when the scheduler has the event.
-func (b *Block) Publish(ctx context.Context, pubsub, topic string, e Event) error {
+func (b *Block) Publish(ctx context.Context, pubsub, topic string, e envelope.Event) error {
 	open, err := b.openTopic(pubsub, topic)
 	if err != nil {
 		return err
@@ -80,13 +74,13 @@ func (b *Block) openTopic(pubsub, topic string) (*component.Instance[*broker.Bro
 
 // checkMetadata refuses metadata that the broker cannot carry. OriginKey is removed, because an event with an origin
 // could pass for the dead letter of another app.
-func (b *Block) checkMetadata(br *broker.Broker, topic string, e *Event) error {
-	_, keepsOrigins := br.PubSub.(Inspector)
-	if _, set := e.Metadata[OriginKey]; set && keepsOrigins {
+func (b *Block) checkMetadata(br *broker.Broker, topic string, e *envelope.Event) error {
+	_, keepsOrigins := br.PubSub.(broker.Inspector)
+	if _, set := e.Metadata[envelope.OriginKey]; set && keepsOrigins {
 		e.Metadata = maps.Clone(e.Metadata)
-		delete(e.Metadata, OriginKey)
+		delete(e.Metadata, envelope.OriginKey)
 		b.originLog.Do(func() {
-			b.log.Warn("the metadata "+OriginKey+" of a publish is ignored, because only the sidecar sets it: choose another name", "component", br.Name, "topic", topic)
+			b.log.Warn("the metadata "+envelope.OriginKey+" of a publish is ignored, because only the sidecar sets it: choose another name", "component", br.Name, "topic", topic)
 		})
 	}
 	if br.CheckMetadata == nil {
@@ -100,7 +94,7 @@ func (b *Block) checkMetadata(br *broker.Broker, topic string, e *Event) error {
 
 // encode returns what the broker stores: a CloudEvent, or only the data if the metadata
 // says rawPayload.
-func (b *Block) encode(br *broker.Broker, topic string, e *Event, due time.Time) ([]byte, error) {
+func (b *Block) encode(br *broker.Broker, topic string, e *envelope.Event, due time.Time) ([]byte, error) {
 	raw, err := contribmetadata.IsRawPayload(e.Metadata)
 	if err != nil {
 		return nil, errMetadata(br.Name, e.Metadata[contribmetadata.RawPayloadKey], err)

@@ -37,7 +37,7 @@ func TestEnvelope(t *testing.T) {
 		"other CloudEven": {"Application/CloudEvents", `{"data":[1]}`, map[string]any{"data": []any{json.Number("1")}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.NoError(t, b.Publish(t.Context(), "pubsub", "t", Event{Data: []byte(tt.data), ContentType: tt.contentType}))
+			require.NoError(t, b.Publish(t.Context(), "pubsub", "t", envelope.Event{Data: []byte(tt.data), ContentType: tt.contentType}))
 			event := f.last(t)
 			require.NotEmpty(t, event["id"])
 			require.NotEmpty(t, event["time"])
@@ -52,7 +52,7 @@ func TestMetadataOfEvents(t *testing.T) {
 	b, f := open(t, nil)
 	publish := func(metadata map[string]string) {
 		t.Helper()
-		require.NoError(t, b.Publish(t.Context(), "pubsub", "t", Event{Data: []byte("x"), Metadata: metadata, Trace: Trace{Parent: "p"}}))
+		require.NoError(t, b.Publish(t.Context(), "pubsub", "t", envelope.Event{Data: []byte("x"), Metadata: metadata, Trace: envelope.Trace{Parent: "p"}}))
 	}
 	publish(map[string]string{"cloudevent.id": "i", "cloudevent.type": "y", "cloudevent.source": "s", "cloudevent.subject": "u", "cloudevent.topic": "no", "ttlInSeconds": "60"})
 	event := f.last(t)
@@ -71,22 +71,22 @@ func TestErrorsOfPublish(t *testing.T) {
 	b, f := open(t, map[string]string{"allowedTopics": "t,u", "publishingScopes": "app1=t"})
 	b.Components().NotOpen("down", errors.New("connection refused"))
 	f.err = errors.New("disk full")
-	cloudEvent := Event{ContentType: "application/cloudevents+json"}
+	cloudEvent := envelope.Event{ContentType: "application/cloudevents+json"}
 	for _, tt := range []struct {
 		pubsub, topic string
-		event         Event
+		event         envelope.Event
 		http          int
 		grpc          codes.Code
 		code, message string
 	}{
-		{"other", "t", Event{}, 404, codes.InvalidArgument, codeNotFound, "pubsub other is not found"},
-		{"", "t", Event{}, 404, codes.InvalidArgument, codeNoName, "pubsub name is empty"},
-		{"down", "t", Event{}, 500, codes.FailedPrecondition, codeNotConfigured, "pubsub down is not ready: connection refused"},
-		{"pubsub", "", Event{}, 404, codes.InvalidArgument, codeNoTopic, "topic is empty in pubsub pubsub"},
-		{"pubsub", "u", Event{}, 403, codes.PermissionDenied, "ERR_PUBSUB_FORBIDDEN", "topic u is not allowed for app id app1"},
-		{"pubsub", "t", Event{Metadata: map[string]string{"rawPayload": "yes please"}}, 400, codes.InvalidArgument, codeMetadata, "failed deserializing metadata. Error: rawPayload value must be a valid boolean: actual is 'yes please'"},
+		{"other", "t", envelope.Event{}, 404, codes.InvalidArgument, codeNotFound, "pubsub other is not found"},
+		{"", "t", envelope.Event{}, 404, codes.InvalidArgument, codeNoName, "pubsub name is empty"},
+		{"down", "t", envelope.Event{}, 500, codes.FailedPrecondition, codeNotConfigured, "pubsub down is not ready: connection refused"},
+		{"pubsub", "", envelope.Event{}, 404, codes.InvalidArgument, codeNoTopic, "topic is empty in pubsub pubsub"},
+		{"pubsub", "u", envelope.Event{}, 403, codes.PermissionDenied, "ERR_PUBSUB_FORBIDDEN", "topic u is not allowed for app id app1"},
+		{"pubsub", "t", envelope.Event{Metadata: map[string]string{"rawPayload": "yes please"}}, 400, codes.InvalidArgument, codeMetadata, "failed deserializing metadata. Error: rawPayload value must be a valid boolean: actual is 'yes please'"},
 		{"pubsub", "t", cloudEvent, 500, codes.InvalidArgument, codeCloudEvent, "cannot create cloudevent"},
-		{"pubsub", "t", Event{}, 500, codes.Internal, codePublish, "error when publish to topic t in pubsub pubsub: disk full"},
+		{"pubsub", "t", envelope.Event{}, 500, codes.Internal, codePublish, "error when publish to topic t in pubsub pubsub: disk full"},
 	} {
 		err := b.Publish(t.Context(), tt.pubsub, tt.topic, tt.event)
 		var e *apierror.Error
@@ -106,16 +106,16 @@ func TestErrorsOfPublish(t *testing.T) {
 func TestErrorDetails(t *testing.T) {
 	b, f := open(t, map[string]string{"allowedTopics": "t"})
 	f.err = errors.New("full")
-	publish := func(topic string, e Event) error { return b.Publish(t.Context(), "pubsub", topic, e) }
+	publish := func(topic string, e envelope.Event) error { return b.Publish(t.Context(), "pubsub", topic, e) }
 	_, sameID := b.BulkPublish(t.Context(), "pubsub", "t", []Entry{{ID: "1"}, {ID: "1"}})
 	for reason, tt := range map[string]struct {
 		err  error
 		want map[string]string
 	}{
-		"DAPR_PUBSUB_FORBIDDEN":                {publish("u", Event{}), map[string]string{"topic": "u", "error": "topic u is not allowed for app id app1"}},
-		"DAPR_PUBSUB_METADATA_DESERIALIZATION": {publish("t", Event{Metadata: map[string]string{"rawPayload": "x"}}), map[string]string{"rawPayload": "x"}},
-		"DAPR_PUBSUB_CLOUD_EVENT_CREATION":     {publish("t", Event{ContentType: envelope.ContentType}), map[string]string{"appID": "app1"}},
-		"DAPR_PUBSUB_PUBLISH_MESSAGE":          {publish("t", Event{}), map[string]string{"topic": "t", "error": "full"}},
+		"DAPR_PUBSUB_FORBIDDEN":                {publish("u", envelope.Event{}), map[string]string{"topic": "u", "error": "topic u is not allowed for app id app1"}},
+		"DAPR_PUBSUB_METADATA_DESERIALIZATION": {publish("t", envelope.Event{Metadata: map[string]string{"rawPayload": "x"}}), map[string]string{"rawPayload": "x"}},
+		"DAPR_PUBSUB_CLOUD_EVENT_CREATION":     {publish("t", envelope.Event{ContentType: envelope.ContentType}), map[string]string{"appID": "app1"}},
+		"DAPR_PUBSUB_PUBLISH_MESSAGE":          {publish("t", envelope.Event{}), map[string]string{"topic": "t", "error": "full"}},
 		"DAPR_PUBSUB_MARSHAL_EVENTS":           {sameID, map[string]string{"appID": "app1", "error": "entryId is duplicated or not present for entry"}},
 	} {
 		details := apierror.From(tt.err).GRPCStatus().Details()
@@ -130,7 +130,7 @@ func TestNamespacesDoNotShareTopics(t *testing.T) {
 	for namespace, want := range map[string]string{"ns1": "ns1orders", "": "defaultorders"} {
 		b := New(Options{AppID: "app1", Namespace: namespace, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
 		require.NoError(t, b.Components().Open(t.Context(), component.Spec{Name: "pubsub", Type: "pubsub.fake", Version: "v1", Namespaced: true}))
-		require.NoError(t, b.Publish(t.Context(), "pubsub", "orders", Event{}))
+		require.NoError(t, b.Publish(t.Context(), "pubsub", "orders", envelope.Event{}))
 		require.Equal(t, want, lastFake.published[0].Topic)
 		require.Equal(t, "orders", lastFake.last(t)["topic"])
 	}
@@ -138,14 +138,14 @@ func TestNamespacesDoNotShareTopics(t *testing.T) {
 
 func TestThePrefixOfTestsIsOnlyForTests(t *testing.T) {
 	b, f := open(t, map[string]string{"daprTestTopicPrefix": "other."})
-	require.NoError(t, b.Publish(t.Context(), "pubsub", "orders", Event{}))
+	require.NoError(t, b.Publish(t.Context(), "pubsub", "orders", envelope.Event{}))
 	require.Equal(t, "orders", f.published[0].Topic)
 }
 
 func TestAnEventDoesNotBelongToTheTurnThatPublishesIt(t *testing.T) {
 	const state = "dapr-turn=7,a=b"
 	for _, raw := range []string{"true", "false"} {
-		e := &Event{Trace: Trace{Parent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", State: state}, Metadata: map[string]string{"rawPayload": raw}}
+		e := &envelope.Event{Trace: envelope.Trace{Parent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", State: state}, Metadata: map[string]string{"rawPayload": raw}}
 		message, err := new(Block).encode(new(broker.Broker), "placed", e, time.Time{})
 		require.NoError(t, err)
 		stored := string(message) + e.Metadata["tracestate"]

@@ -80,7 +80,7 @@ type Options struct {
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
 	// Scheduler keeps delayed events. If it is nil, WhyNoScheduler says why, and what to change.
-	Scheduler      Scheduler
+	Scheduler      delayed.Scheduler
 	WhyNoScheduler string
 	// Limiter counts the limits of subscriptions, and ends with the block. Nil means that they apply to this sidecar alone.
 	Limiter *limiter.Limiter

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // Receive passes the events of the subscribed topics to the app until the context ends. An app without a port gets
@@ -89,14 +89,14 @@ func (s *startup) done(name string) {
 func (b *Block) JoinWarnings() []string { return b.delivery.JoinWarnings() }
 
 var (
-	_ testhooks.Prober  = (*Block)(nil)
-	_ testhooks.Drainer = (*Block)(nil)
+	_ testapi.Prober  = (*Block)(nil)
+	_ testapi.Drainer = (*Block)(nil)
 )
 
-// Probe implements testhooks.Prober.
-func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+// Probe implements testapi.Prober.
+func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	b.delivery.Probe(ctx, p, s)
 }
 
-// Drain implements testhooks.Drainer.
+// Drain implements testapi.Drainer.
 func (b *Block) Drain(context.Context) (found int, err error) { return b.delivery.Drain(), nil }

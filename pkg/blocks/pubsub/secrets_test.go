@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/inmemory"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -32,7 +34,7 @@ var errQuoted = errors.New("sent hunter2")
 // quoting is a driver that quotes its password.
 type quoting struct {
 	contrib.PubSub
-	pubsub.Inspector
+	broker.Inspector
 }
 
 func (quoting) Publish(context.Context, *contrib.PublishRequest) error { return errQuoted }
@@ -41,11 +43,11 @@ func (quoting) Subscribe(context.Context, contrib.SubscribeRequest, contrib.Hand
 	return errQuoted
 }
 
-func (quoting) Subscribers(context.Context, string) ([]pubsub.Subscriber, error) {
+func (quoting) Subscribers(context.Context, string) ([]broker.Subscriber, error) {
 	return nil, errQuoted
 }
 
-func (quoting) Backlog(context.Context, pubsub.Subscriber) (topicapi.Count, error) {
+func (quoting) Backlog(context.Context, broker.Subscriber) (topicapi.Count, error) {
 	return topicapi.Count{}, errQuoted
 }
 
@@ -54,7 +56,7 @@ func TestErrorsAndTheLogHaveNoPassword(t *testing.T) {
 	b := pubsub.New(pubsub.Options{AppID: "a", Log: telemetry.NewLogger(&log, telemetry.LogOptions{}), Metrics: telemetry.NewMetrics("a")})
 	spec := component.Spec{Name: "p", Type: "pubsub.quoting", Version: "v1", Metadata: map[string]string{"password": "hunter2", "timeout": "1m"}}
 	require.NoError(t, b.Components().Open(t.Context(), spec))
-	require.ErrorContains(t, b.Publish(t.Context(), "p", "t", pubsub.Event{Data: []byte("1")}), "sent ***")
+	require.ErrorContains(t, b.Publish(t.Context(), "p", "t", envelope.Event{Data: []byte("1")}), "sent ***")
 
 	var receiving sync.WaitGroup
 	t.Cleanup(receiving.Wait)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/search"
 	"github.com/hyperdapr/dapr/pkg/drivers/search/sqlite"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
@@ -26,7 +27,7 @@ var inTestRun testhooks.Hooks = struct{ testhooks.Hooks }{}
 func sidecarOf(t *testing.T, hooks testhooks.Hooks, dir, disposable string) api {
 	t.Helper()
 	a := newAPI(t, hooks)
-	settings := map[string]string{"connectionString": filepath.Join(dir, "s.db"), testhooks.DisposableSetting: disposable}
+	settings := map[string]string{"connectionString": filepath.Join(dir, "s.db"), testapi.DisposableSetting: disposable}
 	require.NoError(t, a.Components().Open(t.Context(), component.Spec{Name: "s", Type: "search.replaced", Version: "v1", Metadata: settings}))
 	t.Cleanup(func() { a.Components().Close(context.WithoutCancel(t.Context()), "s") })
 	return a

@@ -7,6 +7,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/state/driver"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -162,7 +163,7 @@ func (b *Block) ScanActors(ctx context.Context, actorType, key string, visit fun
 	}
 }
 
-func (s *storeComponent) scan(ctx context.Context, scanner Scanner, prefix, suffix string, visit func(string, []byte)) error {
+func (s *storeComponent) scan(ctx context.Context, scanner driver.Scanner, prefix, suffix string, visit func(string, []byte)) error {
 	// An attempt that timed out can still run during the next one, and after the last.
 	var (
 		mu    sync.Mutex

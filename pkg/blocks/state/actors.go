@@ -31,18 +31,18 @@ type ActorStore struct {
 	// MaxOperations is the limit of a transaction. There is none if it is below 1.
 	MaxOperations int
 	// Unique is nil if a key that was deleted may get an earlier ETag again.
-	Unique UniqueETagger
+	Unique driver.UniqueETagger
 	// Index is nil if writes need not care about the index of ScanActors.
-	Index IndexKeeper
+	Index driver.IndexKeeper
 	// Expires is true if the component has a ttlInSeconds for the values that have none of their own.
 	Expires bool
 	// Scannable is true if the store supports ScanActors.
 	Scannable bool
 
 	appID string
-	slots SlotFinder        // may be nil
-	etags ETagPredictor     // may be nil
-	rule  driver.KeyChecker // may be nil
+	slots driver.SlotFinder    // may be nil
+	etags driver.ETagPredictor // may be nil
+	rule  driver.KeyChecker    // may be nil
 }
 
 // NextETag predicts the ETag that a conditional write with this etag and metadata gives to its key. It returns "" if

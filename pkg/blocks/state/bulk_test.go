@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 	"github.com/hyperdapr/dapr/pkg/drivers/state/inmemory"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -190,7 +191,7 @@ func TestARetryThatFindsItsOwnWriteIsNoConflict(t *testing.T) {
 		saves[0].Concurrency = "first-write"
 		err = b.Save(ctx, "s", saves)
 		require.ErrorContains(t, err, "may have been applied", key)
-		require.True(t, state.Unanswered(err), key)
+		require.True(t, store.Unanswered(err), key)
 
 		err = b.Save(ctx, "s", saves)
 		require.Equal(t, http.StatusConflict, apierror.From(err).HTTP, "%s: all attempts have got a response", key)

@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/retrieval"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
-var _ testhooks.Drainer = (*Block)(nil)
+var _ testapi.Drainer = (*Block)(nil)
 
-// Drain implements testhooks.Drainer. It empties the collections of the stores that "dapr test" has replaced.
+// Drain implements testapi.Drainer. It empties the collections of the stores that "dapr test" has replaced.
 func (b *Block) Drain(ctx context.Context) (int, error) {
 	return testhooks.DrainStores(b.stores, func(s *store) error {
 		if !s.disposable {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/vector"
 	"github.com/hyperdapr/dapr/pkg/drivers/vector/vectortest"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	pb "github.com/hyperdapr/dapr/pkg/runtime/proto119"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // afterReset returns the description of the collection c after a reset.
@@ -22,7 +22,7 @@ func afterReset(t *testing.T, s *vectortest.Store) *pb.GetCollectionResponseAlph
 }
 
 func TestAResetEmptiesOnlyTheStoresOfTheTestRun(t *testing.T) {
-	for setting, want := range map[string]uint64{testhooks.DisposableSetting: 0, "other": 1} {
+	for setting, want := range map[string]uint64{testapi.DisposableSetting: 0, "other": 1} {
 		s := vectortest.Open(t, vectortest.Spec(typ, map[string]string{setting: "true"}))
 		s.Create(t, "c", 1, 0)
 		s.Upsert(t, "c", vectortest.Record("a", 1))
@@ -31,7 +31,7 @@ func TestAResetEmptiesOnlyTheStoresOfTheTestRun(t *testing.T) {
 }
 
 func TestAResetKeepsTheShapeThatATestHasChosen(t *testing.T) {
-	s := vectortest.Open(t, vectortest.Spec(typ, map[string]string{testhooks.DisposableSetting: "true"}))
+	s := vectortest.Open(t, vectortest.Spec(typ, map[string]string{testapi.DisposableSetting: "true"}))
 	for _, shape := range []vector.Shape{
 		{Dimensions: 1, Metric: vector.Euclidean}, {Dimensions: 1, Metric: vector.Euclidean}, {Dimensions: 2, Metric: vector.Euclidean}, {Dimensions: 2, Metric: vector.DotProduct},
 	} {

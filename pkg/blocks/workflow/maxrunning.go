@@ -4,23 +4,23 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/mcp/mcpworkflow"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-func runningLimits(l resource.ConcurrencyLimit) runqueue.Limits {
-	return runqueue.Limits{Total: max(l.MaxRunning, 0), PerKey: max(l.PerKey.MaxRunning, 0)}
+func runningLimits(l resource.ConcurrencyLimit) lanes.Limits {
+	return lanes.Limits{Total: max(l.MaxRunning, 0), PerKey: max(l.PerKey.MaxRunning, 0)}
 }
 
 // maxRunning implements engine.Options.MaxRunning.
-func (b *Block) maxRunning(workflow string) runqueue.Limits {
+func (b *Block) maxRunning(workflow string) lanes.Limits {
 	for _, l := range b.config.Load().Spec.Workflow.WorkflowConcurrencyLimits {
 		if l.Name == workflow {
 			return runningLimits(l)
 		}
 	}
-	return runqueue.Limits{}
+	return lanes.Limits{}
 }
 
 // lacksWorker implements engine.Options.LacksWorker.

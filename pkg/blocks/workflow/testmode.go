@@ -8,12 +8,12 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/timeouts"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-var _ testhooks.Drainer = (*Block)(nil)
+var _ testapi.Drainer = (*Block)(nil)
 
-// Drain implements testhooks.Drainer. It forgets all instances. They do not count as found, because they go on only
+// Drain implements testapi.Drainer. It forgets all instances. They do not count as found, because they go on only
 // after a reminder or a call.
 func (b *Block) Drain(ctx context.Context) (int, error) {
 	b.engine.Forget(ctx)
@@ -29,11 +29,11 @@ func (w activityWorkers) run(ctx context.Context, req *protos.ActivityRequest) (
 		if err := slots.ClaimOf(ctx).Begin(); err != nil {
 			return nil, err
 		}
-		err := timeouts.Of(ctx).Do(ctx, func(ctx context.Context) error { return hooks.Disturb(ctx, testhooks.Site{Name: req.GetName()}) })
-		if errors.As(err, new(testhooks.Injected)) {
+		err := timeouts.Of(ctx).Do(ctx, func(ctx context.Context) error { return hooks.Disturb(ctx, testapi.Site{Name: req.GetName()}) })
+		if errors.As(err, new(testapi.Injected)) {
 			return &protos.ActivityResponse{
 				InstanceId: req.GetWorkflowInstance().GetInstanceId(), TaskId: req.GetTaskId(),
-				FailureDetails: &protos.TaskFailureDetails{ErrorType: testhooks.InjectedType, ErrorMessage: err.Error()},
+				FailureDetails: &protos.TaskFailureDetails{ErrorType: testapi.InjectedType, ErrorMessage: err.Error()},
 			}, nil
 		}
 		if err != nil {

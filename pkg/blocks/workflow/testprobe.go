@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/timeouts"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-var _ testhooks.Prober = (*Block)(nil)
+var _ testapi.Prober = (*Block)(nil)
 
-// Probe implements testhooks.Prober. The scheduler reports the timers.
-func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+// Probe implements testapi.Prober. The scheduler reports the timers.
+func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	s.TimeLimits = timeouts.Any(&b.config.Load().Spec.Workflow)
 	b.watcher.Probe(ctx, p, s)
 	b.limiter.Probe(ctx, p, s)

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/drivers/binding/sqldb"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/kafka"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/mqtt"
+	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 )
 
 func init() {
@@ -41,7 +42,7 @@ func init() {
 	r.Register("bindings.mysql", drivers.LibraryBinding(sqldb.NewMySQL))
 	r.Register("bindings.postgres", drivers.LibraryBinding(sqldb.NewPostgreSQL))
 	r.Register("bindings.postgresql", drivers.LibraryBinding(sqldb.NewPostgreSQL))
-	r.Register("bindings.rabbitmq", drivers.LibraryBinding(library.NewRabbitMQ))
+	r.Register("bindings.rabbitmq", drivers.LibraryBinding(rabbitmq.NewBinding))
 	r.Register("bindings.sftp", drivers.LibraryBinding(sftp.NewSftp))
 	r.Register("bindings.twilio.sendgrid", drivers.LibraryBinding(library.NewSendGrid))
 	r.Register("bindings.twilio.sms", drivers.LibraryBinding(sms.NewSMS))

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	_ "github.com/hyperdapr/dapr/pkg/drivers" // registers the drivers
 	"github.com/hyperdapr/dapr/pkg/drivers/pluggable/pluggabletest"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pubsubtest"
@@ -112,7 +112,7 @@ func TestSharedSuites(t *testing.T) {
 		}})
 	})
 	t.Run("pubsub with batches", func(t *testing.T) {
-		refused := &pubsub.Event{Metadata: map[string]string{"fail": "too late"}}
+		refused := &envelope.Event{Metadata: map[string]string{"fail": "too late"}}
 		pubsubtest.RunBatches(t, pubsubtest.Broker{Component: start(t).spec("pubsub", "bulk=true"), Refused: refused})
 	})
 }

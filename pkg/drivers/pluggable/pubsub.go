@@ -12,24 +12,24 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	componentsv1 "github.com/dapr/dapr/pkg/proto/components/v1"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
-// broker implements contrib.PubSub, contrib.BulkPublisher and pubsub.Ordered.
-type broker struct {
+// broker implements contrib.PubSub, contrib.BulkPublisher and broker.Ordered.
+type pubSub struct {
 	*link
 	features []contrib.Feature
 }
 
 // NewPubSub returns the driver of a message broker.
 func NewPubSub(spec component.Spec, log *slog.Logger) contrib.PubSub {
-	return &broker{link: newLink(spec, log)}
+	return &pubSub{link: newLink(spec, log)}
 }
 
 // Init implements contrib.PubSub.
-func (b *broker) Init(ctx context.Context, m contrib.Metadata) error {
+func (b *pubSub) Init(ctx context.Context, m contrib.Metadata) error {
 	s, err := b.connect(ctx, func(ctx context.Context, s *session) error {
 		if err := s.need("PubSub"); err != nil {
 			return err
@@ -48,20 +48,20 @@ func (b *broker) Init(ctx context.Context, m contrib.Metadata) error {
 	return err
 }
 
-// Behaviour implements pubsub.Declarer. The protocol does not say what a component does with a failed event.
-func (b *broker) Behaviour() pubsub.Behaviour {
-	return pubsub.Behaviour{BatchLen: b.batchLen, Window: maxRunning, WindowReason: fmt.Sprintf(
+// Behaviour implements broker.Declarer. The protocol does not say what a component does with a failed event.
+func (b *pubSub) Behaviour() broker.Behaviour {
+	return broker.Behaviour{BatchLen: b.batchLen, Window: maxRunning, WindowReason: fmt.Sprintf(
 		"%d events fail or are slow, and a pluggable component may lose one that is handed back; a deadLetterTopic avoids this", maxRunning)}
 }
 
 // Features implements contrib.PubSub.
-func (b *broker) Features() []contrib.Feature { return b.features }
+func (b *pubSub) Features() []contrib.Feature { return b.features }
 
 // GetComponentMetadata implements contrib.PubSub. Only the component knows its settings.
-func (*broker) GetComponentMetadata() metadata.MetadataMap { return nil }
+func (*pubSub) GetComponentMetadata() metadata.MetadataMap { return nil }
 
 // Publish implements contrib.PubSub.
-func (b *broker) Publish(ctx context.Context, r *contrib.PublishRequest) error {
+func (b *pubSub) Publish(ctx context.Context, r *contrib.PublishRequest) error {
 	request := &componentsv1.PublishRequest{Data: r.Data, PubsubName: r.PubsubName, Topic: r.Topic, Metadata: r.Metadata}
 	if r.ContentType != nil {
 		request.ContentType = *r.ContentType
@@ -71,7 +71,7 @@ func (b *broker) Publish(ctx context.Context, r *contrib.PublishRequest) error {
 }
 
 // batchLen gives batches only to a component that says that it takes them.
-func (b *broker) batchLen(entries []contrib.BulkMessageEntry) int {
+func (b *pubSub) batchLen(entries []contrib.BulkMessageEntry) int {
 	if !contrib.FeatureBulkPublish.IsPresent(b.features) {
 		return 1
 	}
@@ -79,7 +79,7 @@ func (b *broker) batchLen(entries []contrib.BulkMessageEntry) int {
 }
 
 // BulkPublish implements contrib.BulkPublisher.
-func (b *broker) BulkPublish(ctx context.Context, r *contrib.BulkPublishRequest) (res contrib.BulkPublishResponse, err error) {
+func (b *pubSub) BulkPublish(ctx context.Context, r *contrib.BulkPublishRequest) (res contrib.BulkPublishResponse, err error) {
 	request := &componentsv1.BulkPublishRequest{PubsubName: r.PubsubName, Topic: r.Topic, Metadata: r.Metadata}
 	for _, e := range r.Entries {
 		request.Entries = append(request.Entries, &componentsv1.BulkMessageEntry{EntryId: e.EntryId, Event: e.Event, ContentType: e.ContentType, Metadata: e.Metadata})
@@ -94,7 +94,7 @@ func (b *broker) BulkPublish(ctx context.Context, r *contrib.BulkPublishRequest)
 }
 
 // Subscribe implements contrib.PubSub.
-func (b *broker) Subscribe(ctx context.Context, r contrib.SubscribeRequest, handler contrib.Handler) error {
+func (b *pubSub) Subscribe(ctx context.Context, r contrib.SubscribeRequest, handler contrib.Handler) error {
 	return receive(ctx, b.link, pull(r.Topic, r.Metadata), func(streamCtx context.Context, m *componentsv1.PullMessagesResponse) *componentsv1.PullMessagesRequest {
 		err := handler(streamCtx, message(m))
 		if handedBack(ctx, err) {
@@ -108,13 +108,13 @@ func (b *broker) Subscribe(ctx context.Context, r contrib.SubscribeRequest, hand
 	})
 }
 
-// Events implements pubsub.Ordered. Their order is the one in which the component sends them.
-func (b *broker) Events(ctx context.Context, topic string) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Events implements broker.Ordered. Their order is the one in which the component sends them.
+func (b *pubSub) Events(ctx context.Context, topic string) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	s, err := openStream(ctx, b.link, pull(topic, nil))
 	if err != nil {
 		return nil, nil, err
 	}
-	return func(yield func(*pubsub.Delivery, error) bool) {
+	return func(yield func(*broker.Delivery, error) bool) {
 		for {
 			select {
 			case <-ctx.Done():
@@ -125,7 +125,7 @@ func (b *broker) Events(ctx context.Context, topic string) (events iter.Seq2[*pu
 					return
 				}
 				acknowledge := func() error { return s.acknowledge(&componentsv1.PullMessagesRequest{AckMessageId: m.GetId()}) }
-				if !yield(&pubsub.Delivery{NewMessage: message(m), Acknowledge: acknowledge}, nil) {
+				if !yield(&broker.Delivery{NewMessage: message(m), Acknowledge: acknowledge}, nil) {
 					return
 				}
 			}

@@ -27,10 +27,10 @@ type Rule struct {
 	// Target is nil if the rule has a path.
 	Target *Target
 	// ID and Input are nil where the rule has the default.
-	ID, Input *Value
+	ID, Input *celexpr.Value
 	// OrStart is the workflow that a raised event starts if needed, or empty. StartInput is nil if that gets no input.
 	OrStart    string
-	StartInput *Value
+	StartInput *celexpr.Value
 }
 
 // Mistake is what is wrong with one field of a rule.

@@ -6,12 +6,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/celexpr"
 )
 
-// Value is a compiled expression for an id or an input.
-type Value = celexpr.Value
+func compileID(text string) (*celexpr.Value, error) { return eventVariable.CompileText(text) }
 
-func compileID(text string) (*Value, error) { return eventVariable.CompileText(text) }
-
-func compileInput(text string) (*Value, error) {
+func compileInput(text string) (*celexpr.Value, error) {
 	return eventVariable.Compile(text, "a value that JSON can hold", types.StringKind, types.IntKind, types.UintKind, types.DoubleKind, types.BoolKind,
 		types.BytesKind, types.NullTypeKind, types.ListKind, types.MapKind, types.TimestampKind, types.DurationKind)
 }

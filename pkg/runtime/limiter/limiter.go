@@ -22,7 +22,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/system/semaphores"
 )
 
@@ -239,11 +239,11 @@ func (all Permits) Release() {
 	}
 }
 
-// Probe implements testhooks.Prober. If work waits in this sidecar for a rate limit, Probe tells `dapr test` when the
+// Probe implements testapi.Prober. If work waits in this sidecar for a rate limit, Probe tells `dapr test` when the
 // limit will have room, so that the test treats the work like a pending timer. Work that waits in the scheduler for a
 // shared limit is reported by the scheduler.
-func (l *Limiter) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
-	testhooks.ProbeRates(&l.local, s)
+func (l *Limiter) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
+	testapi.ProbeRates(&l.local, s)
 }
 
 // Forget discards this sidecar's record of recently started work, so that every rate limit has its full allowance

@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/limiter"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/semaphores"
 )
 
@@ -206,8 +205,8 @@ func TestARateFollowsTheClockOfATest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(jumpingClock)
 		l := limiter.New(nil, c, nil)
-		probe := func() (s testhooks.Status) {
-			l.Probe(t.Context(), testhooks.Probe{}, &s)
+		probe := func() (s testapi.Status) {
+			l.Probe(t.Context(), testapi.Probe{}, &s)
 			return s
 		}
 		start(t, l, twoAMinute)

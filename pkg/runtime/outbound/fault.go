@@ -5,19 +5,20 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // Inject returns the Target.Fault for a site, which is nil outside "dapr test". Policies see the error of an app as
 // a response with its status.
-func Inject(hooks testhooks.Hooks, at testhooks.Site) func(context.Context) error {
+func Inject(hooks testhooks.Hooks, at testapi.Site) func(context.Context) error {
 	if hooks == nil {
 		return nil
 	}
 	return func(ctx context.Context) error {
 		err := hooks.Disturb(ctx, at)
-		if status, ok := errors.AsType[testhooks.Injected](err); ok && at.Component == "" {
+		if status, ok := errors.AsType[testapi.Injected](err); ok && at.Component == "" {
 			return fmt.Errorf("%w: %w", err, resiliency.StatusError(status))
 		}
 		return err

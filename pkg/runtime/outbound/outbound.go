@@ -12,12 +12,12 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/svid"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
@@ -71,7 +71,7 @@ func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeys
 	return &Target{
 		driver: true, identity: identity, Timeout: timeoutOf(spec), IgnoresContext: !obeysContext, Metrics: metrics, Attributes: attributes(spec),
 		Declared: func() *resiliency.Policies { return rules.For(target) },
-		Fault:    Inject(hooksOf(rules), testhooks.Site{Component: spec.Name}),
+		Fault:    Inject(hooksOf(rules), testapi.Site{Component: spec.Name}),
 		Secrets:  spec.Hider(),
 		recorded: recordedAs(rules, symptom.Component, spec.Name),
 		queue:    rules.Admission().Queue(spec.Name),
@@ -92,7 +92,7 @@ func FromComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, met
 	target := resiliency.FromComponent(spec.Category(), spec.Name)
 	return &Target{
 		Metrics: metrics, Declared: func() *resiliency.Policies { return rules.For(target) },
-		Fault: Inject(hooksOf(rules), testhooks.Site{Name: spec.Name}), recorded: recordedAs(rules, symptom.Events, spec.Name),
+		Fault: Inject(hooksOf(rules), testapi.Site{Name: spec.Name}), recorded: recordedAs(rules, symptom.Events, spec.Name),
 	}
 }
 

@@ -3,10 +3,10 @@ package resiliency
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-var _ testhooks.Drainer = (*Rules)(nil)
+var _ testapi.Drainer = (*Rules)(nil)
 
 // InRealTime returns the policies with the declared pauses between retries, which "dapr test" otherwise shortens. p may
 // be nil.
@@ -19,7 +19,7 @@ func (p *Policies) InRealTime() *Policies {
 	return &policies
 }
 
-// Drain implements testhooks.Drainer. It replaces all circuit breakers by closed ones.
+// Drain implements testapi.Drainer. It replaces all circuit breakers by closed ones.
 func (r *Rules) Drain(context.Context) (int, error) {
 	r.mu.Lock()
 	clear(r.breakers)

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"io"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
 // Disposable reports whether a reset may empty a store. Outside "dapr test", where hooks is nil, none is.
 func Disposable(hooks Hooks, spec component.Spec) bool {
-	value, _ := spec.Property(DisposableSetting)
+	value, _ := spec.Property(testapi.DisposableSetting)
 	return hooks != nil && value == "true"
 }
 

@@ -1,5 +1,5 @@
 // Package testhooks is what the parts of a sidecar know of "dapr test". A part gets Hooks in its options, and may
-// implement Prober and Drainer. Only package sidecar joins a test run and serves its routes.
+// implement testapi.Prober and testapi.Drainer. Only package sidecar joins a test run and serves its routes.
 package testhooks
 
 import (
@@ -28,17 +28,17 @@ type Hooks interface {
 
 	// Disturb is called before each attempt of a call, and waits for an injected delay. If the attempt must not be
 	// made, it returns an Injected or the error of ctx.
-	Disturb(ctx context.Context, at Site) error
+	Disturb(ctx context.Context, at testapi.Site) error
 	// Duplicates reports whether the app gets an event again that it has just processed.
-	Duplicates(ctx context.Context, at Site) bool
+	Duplicates(ctx context.Context, at testapi.Site) bool
 
 	// CheckURL is called before a server is invoked by its URL. If it returns an error, the call must not be made.
 	CheckURL(u *url.URL) error
 
 	// RecordCall notes an attempt of a call between apps. It copies the body.
-	RecordCall(c Call, body []byte)
+	RecordCall(c testapi.Call, body []byte)
 	// RecordEvent notes an event that a broker has accepted. It copies the JSON.
-	RecordEvent(e Event)
+	RecordEvent(e testapi.Event)
 
 	// OwnsBroker reports whether a URL points to the run's own broker, and not to one that --real keeps.
 	OwnsBroker(url string) bool
@@ -67,7 +67,7 @@ func Now(hooks Hooks) time.Time {
 // Shorten returns the delay that a test run has before a retry, in place of the usual one. The first retry has the
 // number 1.
 func Shorten(retry int, usual time.Duration) time.Duration {
-	if retry > QuickRetries {
+	if retry > testapi.QuickRetries {
 		return usual
 	}
 	return min(usual, testapi.QuickPause)

@@ -12,7 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -20,8 +20,8 @@ import (
 type driver interface {
 	contrib.PubSub
 	contrib.BulkPublisher
-	pubsub.Receiver
-	pubsub.Declarer
+	broker.Receiver
+	broker.Declarer
 }
 
 func openDriver(t *testing.T, d contrib.PubSub, settings properties) driver {
@@ -38,7 +38,7 @@ func publish(t *testing.T, d driver, topic, data string, more properties) {
 
 // subscription has the events of a topic. The channel is closed when they end.
 type subscription struct {
-	events chan *pubsub.Delivery
+	events chan *broker.Delivery
 	end    func()
 }
 
@@ -48,7 +48,7 @@ func subscribe(t *testing.T, d driver, topic string, more properties) subscripti
 	t.Cleanup(cancel)
 	events, end, err := d.Receive(ctx, contrib.SubscribeRequest{Topic: topic, Metadata: more}, false)
 	require.NoError(t, err)
-	s := subscription{events: make(chan *pubsub.Delivery, 1000)}
+	s := subscription{events: make(chan *broker.Delivery, 1000)}
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		defer close(s.events)
@@ -79,7 +79,7 @@ func next[T any](t *testing.T, values <-chan T) (value T) {
 }
 
 // expect returns the next event, which must have the data.
-func (s subscription) expect(t *testing.T, data string) *pubsub.Delivery {
+func (s subscription) expect(t *testing.T, data string) *broker.Delivery {
 	t.Helper()
 	event := next(t, s.events)
 	require.NotNil(t, event, "the subscription has ended")

@@ -12,7 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -152,7 +152,7 @@ func (r *rabbit) messageProperties(t *testing.T) {
 	require.Equal(t, own, s.expect(t, "x").Metadata)
 	s.end()
 	s = subscribe(t, d, "properties", nil)
-	require.Equal(t, pubsub.WithDefaults(own, properties{"metadata.messageid": "m", "metadata.correlationid": "c", "metadata.contenttype": "text/csv", "metadata.type": "order"}),
+	require.Equal(t, broker.WithDefaults(own, properties{"metadata.messageid": "m", "metadata.correlationid": "c", "metadata.contenttype": "text/csv", "metadata.type": "order"}),
 		s.expect(t, "x").Metadata)
 	s.end()
 

@@ -15,7 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
@@ -180,9 +180,9 @@ func existingQueues(t *testing.T, address string) {
 		}
 		for failures := range 3 { // each time with a new channel
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			events, end, err := d.(pubsub.Receiver).Receive(ctx, req, false)
+			events, end, err := d.(broker.Receiver).Receive(ctx, req, false)
 			require.NoError(t, err, topic)
-			var event *pubsub.Delivery
+			var event *broker.Delivery
 			for event, err = range events {
 				break
 			}

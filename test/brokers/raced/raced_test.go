@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func broker(typ string, metadata map[string]string) pubsubtest.Broker {
+func brokerOf(typ string, metadata map[string]string) pubsubtest.Broker {
 	return pubsubtest.Broker{Component: component.Spec{Type: typ, Version: "v1", Metadata: metadata}}
 }
 
@@ -30,7 +30,7 @@ func TestRabbitMQ(t *testing.T) {
 	t.Run("settings", func(t *testing.T) { rabbitMQSettings(t, server) })
 	cable := servers.NewCable(t, server)
 	t.Run("existing queues", func(t *testing.T) { existingQueues(t, cable.Address) })
-	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
+	b := brokerOf("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
 	b.Disconnect, b.Durable = cable.Replug, true
 	b.BroadcastHasGaps = true
 	b.Meter = cable
@@ -47,7 +47,7 @@ func TestMQTT(t *testing.T) {
 	t.Parallel()
 	server := servers.MQTT(t)
 	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
-	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + cable.Address})
+	b := brokerOf("pubsub.mqtt3", map[string]string{"url": "mqtt://" + cable.Address})
 	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, cable.Replug, "wild/+", "/"
 	b.ConnectionPerTopic = true // TestMQTTSettings counts the connections with a clientID
 	b.Meter = cable

@@ -44,7 +44,7 @@ func TestMQTTRecovers(t *testing.T) {
 	} {
 		tests[name] = func(t *testing.T) {
 			cable := servers.NewCable(t, server)
-			pubsubtest.Recovers(t, broker("pubsub.mqtt3", properties{"url": "mqtt://" + cable.Address}).Component, name, fault(cable))
+			pubsubtest.Recovers(t, brokerOf("pubsub.mqtt3", properties{"url": "mqtt://" + cable.Address}).Component, name, fault(cable))
 		}
 		tests[name+" of a binding"] = func(t *testing.T) {
 			cable := servers.NewCable(t, server)
@@ -85,7 +85,7 @@ func (r *rabbit) recovery(t *testing.T) {
 	subscription := func(topic string, fault func(*servers.Cable, string) pubsubtest.Fault) {
 		tests[topic] = func(t *testing.T) {
 			cable := servers.NewCable(t, r.address)
-			spec := broker("pubsub.rabbitmq", properties{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false"}).Component
+			spec := brokerOf("pubsub.rabbitmq", properties{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false"}).Component
 			pubsubtest.Recovers(t, spec, topic, fault(cable, topic+"-"+topic))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -13,17 +14,17 @@ import (
 // tested adds the app's injected faults to the target of a turn. record takes the result, and records the call if it
 // comes from another app.
 func (h *Host) tested(hooks testhooks.Hooks, target *outbound.Target, c *Call) (record func(*app.Response, error)) {
-	target.Fault = outbound.Inject(hooks, testhooks.Site{Name: cmp.Or(c.Reminder.GetName(), c.Request.Path)})
+	target.Fault = outbound.Inject(hooks, testapi.Site{Name: cmp.Or(c.Reminder.GetName(), c.Request.Path)})
 	if c.Reminder != nil || c.Caller.AppID == h.o.AppID {
 		return func(*app.Response, error) {}
 	}
-	call, body := testhooks.Call{
+	call, body := testapi.Call{
 		Time: hooks.Now(), From: c.Caller.AppID, ActorType: c.Type, ActorID: c.ID, Method: c.Request.Path, Query: c.Request.Query,
 	}, c.Request.Data
 	return func(resp *app.Response, err error) {
 		switch status, responded := errors.AsType[resiliency.StatusError](err); {
 		case responded:
-			call.Status, call.Injected = new(int(status)), errors.As(err, new(testhooks.Injected))
+			call.Status, call.Injected = new(int(status)), errors.As(err, new(testapi.Injected))
 		case err != nil:
 			call.Error = err.Error()
 		case resp != nil:

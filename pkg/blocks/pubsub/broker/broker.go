@@ -16,6 +16,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource/pubsubrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -111,9 +112,9 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 		// subscription.
 		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
-	br.Prefix = Setting(properties, testhooks.TopicPrefixSetting)
+	br.Prefix = Setting(properties, testapi.TopicPrefixSetting)
 	if br.Prefix != "" && br.Hooks == nil && !o.AppStopped {
-		o.Log.Warn(testhooks.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
+		o.Log.Warn(testapi.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
 		br.Prefix = ""
 	}
 	if spec.Namespaced {

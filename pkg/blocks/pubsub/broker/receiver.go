@@ -84,9 +84,8 @@ type Unsettler interface {
 	Unsettled(ctx context.Context, topic string) (int, error)
 }
 
-// HandlerOf returns the blocked callback invocation by which a push-based driver has delivered the event, or nil. It is
-// a function because a method of Delivery would become public API.
-func HandlerOf(d *Delivery) *HandlerCall { return d.handler }
+// Handler returns the blocked callback invocation by which a push-based driver has delivered the event, or nil.
+func (d *Delivery) Handler() *HandlerCall { return d.handler }
 
-// BatchOf returns the batch in which the driver has passed the event on, or nil.
-func BatchOf(d *Delivery) *DriverBatch { return d.source }
+// Batch returns the batch in which the driver has passed the event on, or nil.
+func (d *Delivery) Batch() *DriverBatch { return d.source }

@@ -6,9 +6,9 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // chooseClock decides whether retries under "dapr test" wait in virtual or in real time. The test's own broker uses
@@ -32,7 +32,7 @@ func (br *Broker) chooseClock() {
 func (p *publication) callUnderTest(ctx context.Context, attempt func(context.Context) error) error {
 	br := p.broker
 	target := *p.target
-	target.Fault = outbound.Inject(br.Hooks, testhooks.Site{Component: br.Name, Name: p.topic})
+	target.Fault = outbound.Inject(br.Hooks, testapi.Site{Component: br.Name, Name: p.topic})
 	return outbound.Do(InEra(ctx, br.Hooks.Era()), &target, 0, attempt)
 }
 
@@ -42,7 +42,7 @@ func (p *publication) recordUnderTest(req *contrib.PublishRequest) {
 	if br.IsInternal(p.topic) {
 		return
 	}
-	published := testhooks.Event{Time: p.testStart, Pubsub: br.Name, Topic: p.topic}
+	published := testapi.Event{Time: p.testStart, Pubsub: br.Name, Topic: p.topic}
 	if e, err := envelope.ParsePublished(req, br.Name, p.topic); err == nil {
 		published.Data = e.At(contrib.DataField)
 		published.CloudEvent = e.Body

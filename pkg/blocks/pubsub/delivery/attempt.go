@@ -77,7 +77,7 @@ func (e *event) process(ctx context.Context) {
 	defer e.leaveQueue()
 	// A push-based driver can cancel one delivery while the subscription goes on, as in a rebalance of Kafka.
 	eventCtx := ctx
-	if h := broker.HandlerOf(e.delivery); h != nil {
+	if h := e.delivery.Handler(); h != nil {
 		var cancel context.CancelFunc
 		eventCtx, cancel = context.WithCancel(ctx)
 		defer cancel()

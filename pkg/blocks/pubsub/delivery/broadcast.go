@@ -54,7 +54,7 @@ func (b *broadcast) receive(ctx context.Context) (events iter.Seq2[*broker.Deliv
 			}
 		}
 		fresh(func(d *broker.Delivery, err error) bool {
-			if err == nil && broker.HandlerOf(d) == nil {
+			if err == nil && d.Handler() == nil {
 				*d = broker.Delivery{NewMessage: d.NewMessage, ID: d.ID, Acknowledge: func() error { return nil }}
 			}
 			return yield(d, err)
@@ -89,7 +89,7 @@ func (b *broadcast) takeUnfinished() *broker.Delivery {
 
 // takeBack keeps an unsettled event for the next call of receive, unless its driver does. A nil broadcast keeps nothing.
 func (b *broadcast) takeBack(number uint64, d *broker.Delivery) {
-	if b == nil || broker.HandlerOf(d) != nil {
+	if b == nil || d.Handler() != nil {
 		return
 	}
 	b.mu.Lock()

@@ -296,7 +296,7 @@ func (c *Consumer) newEvent(d *broker.Delivery) (*event, error) {
 		return nil, err
 	}
 	r.Wildcard = c.ReportedWildcard(topic)
-	return &event{Arrival: Arrival{r, c.delivered.Add(1), broker.BatchOf(d)}, consumer: c, delivery: d}, nil
+	return &event{Arrival: Arrival{r, c.delivered.Add(1), d.Batch()}, consumer: c, delivery: d}, nil
 }
 
 // ReportedWildcard returns the subscription's wildcard, such as "orders.*", if a gRPC app must get the wildcard in

@@ -26,7 +26,7 @@ func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, re
 	}
 	retrying, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if h := broker.HandlerOf(e.delivery); h != nil {
+	if h := e.delivery.Handler(); h != nil {
 		defer context.AfterFunc(h.Ctx, cancel)()
 	}
 	policy := resiliency.Persistent

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -116,9 +117,9 @@ func TestEventsThatWaitForTheRateLeaveATestIdle(t *testing.T) {
 				return nil
 			})
 			defer stop()
-			probe := func(after time.Duration) (s testhooks.Status) {
+			probe := func(after time.Duration) (s testapi.Status) {
 				time.Sleep(after)
-				mgr.Probe(t.Context(), testhooks.Probe{}, &s)
+				mgr.Probe(t.Context(), testapi.Probe{}, &s)
 				return s
 			}
 			require.NotEmpty(t, probe(time.Second).Work, "a handler runs")

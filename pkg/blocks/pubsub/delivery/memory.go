@@ -75,13 +75,13 @@ func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (relea
 // limit. reason explains the limit in the warning that the topic is blocked.
 func (c *Consumer) window(d *broker.Delivery) (size int, reason string) {
 	s := c.current.Load()
-	if s.Broadcast && broker.HandlerOf(d) != nil {
+	if s.Broadcast && d.Handler() != nil {
 		return c.broker.Window, "an event fails or is slow, and later events wait for it; a retry policy with maxRetries drops a failing broadcast event"
 	}
 	if c.broker.OrderedReason != "" && s.OrderedBy != nil {
 		return 1, c.broker.OrderedReason
 	}
-	if broker.BatchOf(d) != nil && c.broker.Window > 0 {
+	if d.Batch() != nil && c.broker.Window > 0 {
 		// One unacknowledged event makes its whole batch count against the broker's limit of unacknowledged events.
 		// With a limit of 100 and batches of 20, 5 stuck events can therefore block the topic.
 		return max(c.broker.Window/s.BatchSize(), 1), c.broker.WindowReason

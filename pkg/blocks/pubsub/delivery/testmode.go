@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -62,7 +62,7 @@ func (h testHooks) beforeCall(e *event) func(context.Context) error {
 	if h.current.Load().Internal {
 		return nil
 	}
-	return outbound.Inject(h.broker.Hooks, testhooks.Site{Name: e.Topic})
+	return outbound.Inject(h.broker.Hooks, testapi.Site{Name: e.Topic})
 }
 
 // afterSuccess sends the event a second time if an injected fault requests a duplicate. The duplicate has its own
@@ -71,7 +71,7 @@ func (h testHooks) afterSuccess(ctx, eventCtx context.Context, e *event) outcome
 	if h.current.Load().Internal {
 		return outcome{action: accept}
 	}
-	duplicate := h.broker.Hooks.Duplicates(ctx, testhooks.Site{Component: h.broker.Name, Name: e.Topic})
+	duplicate := h.broker.Hooks.Duplicates(ctx, testapi.Site{Component: h.broker.Name, Name: e.Topic})
 	if !duplicate {
 		return outcome{action: accept}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -131,7 +132,7 @@ func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, delay t
 }
 
 // sleepVirtual waits before the next attempt of an event, until the virtual clock of "dapr test" has passed the delay.
-// The first testhooks.QuickRetries retries instead wait briefly in real time, without the test advancing the clock.
+// The first testapi.QuickRetries retries instead wait briefly in real time, without the test advancing the clock.
 func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	hooks := t.consumer.manager.o.Hooks
 	t.change(func() {
@@ -139,7 +140,7 @@ func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usua
 		held.failures = failures
 		held.err = err
 	})
-	if failures <= testhooks.QuickRetries {
+	if failures <= testapi.QuickRetries {
 		backoff.Sleep(ctx, testhooks.Shorten(failures, usual))
 		return
 	}
@@ -153,13 +154,13 @@ func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usua
 
 // Probe adds the unfinished work of all consumers to the status by which "dapr test" decides whether the sidecar is
 // idle.
-func (m *Manager) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+func (m *Manager) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	m.o.Limiter.Probe(ctx, p, s)
 	if p.OnlyWaiters {
 		return
 	}
 	if m.o.App.State() == app.Unhealthy {
-		s.Add(testhooks.Waiting, "the app gets no events, because its health checks fail")
+		s.Add(testapi.Waiting, "the app gets no events, because its health checks fail")
 	}
 	ts := &m.trackers
 	ts.mu.Lock()
@@ -173,7 +174,7 @@ func (m *Manager) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	s.Count += ts.changes
 }
 
-func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+func (t *tracker) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	c := t.consumer
 	topic := fmt.Sprintf("the topic %s of %s", c.topic, c.broker.Name)
 	var unsettled int
@@ -190,9 +191,9 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	}
 	switch {
 	case !t.subscribed:
-		s.Add(testhooks.Running, "the subscription to "+topic+" is not ready")
+		s.Add(testapi.Running, "the subscription to "+topic+" is not ready")
 	case err != nil:
-		s.Add(testhooks.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
+		s.Add(testapi.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
 	case t.awaitingRate > 0:
 		// While the subscription's rate limit is used up, the backlog at the broker cannot be delivered either.
 		// "dapr test" treats that wait like a timer, not as unfinished work, and learns from the limiter when the wait
@@ -200,31 +201,31 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	case unsettled > len(t.events) && !c.broker.VirtualTime:
 		// A broker that does not follow the test's clock may delay a failed event for any time, so its events are
 		// reported as waiting, not as running work.
-		s.Add(testhooks.Waiting, "events of "+topic+" wait at the broker")
+		s.Add(testapi.Waiting, "events of "+topic+" wait at the broker")
 	case unsettled > len(t.events):
-		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
+		s.Add(testapi.Running, "events of "+topic+" wait at the broker")
 	}
 	pausedKeys, active := t.endBackoffs(p.Retry)
-	kind := testhooks.Running
+	kind := testapi.Running
 	noneFollows := unsettled <= len(t.events) || t.awaitingRate > 0
 	if noneFollows && c.batcher != nil {
 		collected := c.batcher.flushIfCollected(active, p.Flush)
 		if collected {
-			kind = testhooks.Collected
+			kind = testapi.Collected
 		}
 	}
 	for _, held := range t.events {
 		event := "the event " + held.id + " of " + topic
 		switch {
 		case held.pause != nil:
-			s.Add(testhooks.Waiting, event+held.failure())
+			s.Add(testapi.Waiting, event+held.failure())
 		case t.awaitsRate(held):
 		case held.outage != nil:
 			s.Add(kind, fmt.Sprintf("%s waits for %v", event, held.outage))
 		case held.err != nil:
 			s.Add(kind, event+held.failure())
 		case pausedKeys[held.key]:
-			s.Add(testhooks.Waiting, event+" waits for an earlier one")
+			s.Add(testapi.Waiting, event+" waits for an earlier one")
 		default:
 			s.Add(kind, event+" is not acknowledged")
 		}

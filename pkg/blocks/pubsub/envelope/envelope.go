@@ -27,6 +27,10 @@ const (
 	BaggageKey     = "baggage"
 )
 
+// ContextHeaders are the metadata of a raw payload that continue the publisher's trace. Drivers whose broker has
+// headers carry at least these names.
+var ContextHeaders = []string{TraceParentKey, TraceStateKey, BaggageKey}
+
 // noTrace is the all-zero traceparent that Dapr puts into an event whose publisher has no trace context.
 const noTrace = "00-00000000000000000000000000000000-0000000000000000-00"
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 func (c *cluster) settings() *resource.Workflow {
@@ -142,8 +142,8 @@ func TestKeysAtTheirRateCostNoGoroutinesAndNoCalls(t *testing.T) {
 		time.Sleep(time.Minute)
 		calls := c.calls.Load()
 		assert.Less(t, runtime.NumGoroutine()-before, keys/10)
-		var status testhooks.Status
-		owner.Probe(t.Context(), testhooks.Probe{}, &status)
+		var status testapi.Status
+		owner.Probe(t.Context(), testapi.Probe{}, &status)
 		assert.Empty(t, status.Work)
 		assert.WithinDuration(t, due, status.Next, 0)
 

@@ -12,10 +12,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/memory/budget"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 )
 
 // Runner starts the activities of the instances that this sidecar owns, and runs the activities that any sidecar sends
@@ -156,8 +156,8 @@ func (r *Runner) Load() (queued, running int) { return r.dispatcher.load() }
 // all activities of an app, the count is 1, which keeps that app awake.
 func (r *Runner) Backlog() map[string]int { return r.dispatcher.backlog() }
 
-// Probe implements testhooks.Prober.
-func (r *Runner) Probe(ctx context.Context, _ testhooks.Probe, s *testhooks.Status) {
+// Probe implements testapi.Prober.
+func (r *Runner) Probe(ctx context.Context, _ testapi.Probe, s *testapi.Status) {
 	r.dispatcher.probe(ctx, s)
 }
 

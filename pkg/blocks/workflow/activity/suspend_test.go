@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // assertIdle checks that no replica reports demand, delays a drain, or keeps "dapr test" waiting.
@@ -19,8 +19,8 @@ func (c *cluster) assertIdle(t *testing.T) {
 		assert.Zero(t, queued+running, name)
 		assert.Empty(t, r.Backlog(), name)
 		assert.False(t, r.Busy(), name)
-		var status testhooks.Status
-		r.Probe(t.Context(), testhooks.Probe{}, &status)
+		var status testapi.Status
+		r.Probe(t.Context(), testapi.Probe{}, &status)
 		assert.Zero(t, status, name)
 	}
 }

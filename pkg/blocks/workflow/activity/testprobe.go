@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/slots"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // inTransit is how long an activity may be on its way to a worker, so that only its owner knows of it.
 const inTransit = 500 * time.Millisecond
 
 // probe implements Runner.Probe.
-func (d *dispatcher) probe(ctx context.Context, s *testhooks.Status) {
+func (d *dispatcher) probe(ctx context.Context, s *testapi.Status) {
 	atRate := d.queuesAtRate(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -36,14 +36,14 @@ func (d *dispatcher) probe(ctx context.Context, s *testhooks.Status) {
 			} else if d.o.Clock.Since(status.Since) < inTransit {
 				s.InTransit = true
 			}
-			s.Add(testhooks.Workflow, what)
+			s.Add(testapi.Workflow, what)
 		}
 	}
 	// mu stays locked, so that the starts and the runs are read at one moment. Otherwise a task could be missed in both.
 	d.local.eachUnfinished(func(k key, name string) {
 		// Another sidecar owns the instance, the instance was terminated, or a former owner has started the task.
 		if own := d.startOf(k); k.appID != d.o.AppID || own == nil || own.held {
-			s.Add(testhooks.Workflow, fmt.Sprintf(runs, name, k.instanceID))
+			s.Add(testapi.Workflow, fmt.Sprintf(runs, name, k.instanceID))
 		}
 	})
 }
@@ -61,10 +61,10 @@ func (d *dispatcher) queuesAtRate(ctx context.Context) map[*queue]bool {
 }
 
 // probeLane lets a lane follow the clock, and reports whether it only waits for a rate. The caller holds mu.
-func (d *dispatcher) probeLane(l *lane, queueAtRate bool, s *testhooks.Status) bool {
+func (d *dispatcher) probeLane(l *lane, queueAtRate bool, s *testapi.Status) bool {
 	if !l.rests() {
 		// One replica may wait for the rate while the last reservation of another is still on its way.
-		return queueAtRate && d.o.Clock.Since(l.queue.moved) >= testhooks.RateHandOver
+		return queueAtRate && d.o.Clock.Since(l.queue.moved) >= testapi.RateHandOver
 	}
 	switch until := l.refusal.until; {
 	case until.IsZero():

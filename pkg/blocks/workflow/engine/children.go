@@ -75,7 +75,7 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 	if !failures.PermanentFromInstance(err) {
 		return err
 	}
-	return e.failChild(ctx, id, parent, step, &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()})
+	return e.failChild(ctx, id, parent, step, &protos.TaskFailureDetails{ErrorType: retry.NotStarted, ErrorMessage: status.Convert(err).Message()})
 }
 
 // continueChild replaces startChild for a child that existed when its parent was retried. A start would run all steps of a

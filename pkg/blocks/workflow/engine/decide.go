@@ -16,8 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/matching"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/owed"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/history/replay"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
@@ -26,12 +24,8 @@ import (
 
 // The types of the failures that the engine itself gives to an instance or to a child.
 const (
-	// FailureHistoryLost ends an instance whose rows in the store are missing or damaged.
-	FailureHistoryLost = raised.FailureHistoryLost
 	// FailureBadAction ends an instance whose worker has responded with something that does not fit the history.
 	FailureBadAction = "InvalidWorkflowAction"
-	// FailureNotStarted is the result of a child that was refused.
-	FailureNotStarted = retry.NotStarted
 	// FailureTerminated is the result of a child that was terminated.
 	FailureTerminated = "ChildWorkflowTerminated"
 	// FailurePurged is the result of a child that was purged by force.

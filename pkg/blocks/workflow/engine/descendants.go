@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 )
 
@@ -84,7 +85,7 @@ func carryChildren(start *event, t *turn) {
 func childrenOf(id string, d *mutableState) []address {
 	refused := make(map[int32]bool)
 	for _, e := range d.rec.History {
-		if failure := e.GetChildWorkflowInstanceFailed(); failure.GetFailureDetails().GetErrorType() == FailureNotStarted {
+		if failure := e.GetChildWorkflowInstanceFailed(); failure.GetFailureDetails().GetErrorType() == retry.NotStarted {
 			refused[failure.GetTaskScheduledId()] = true
 		}
 	}

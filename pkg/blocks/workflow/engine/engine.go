@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lifecycle"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
@@ -97,9 +98,6 @@ type Placement interface {
 	Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error)
 }
 
-// Scheduler keeps reminders, whose firings must reach Engine.Turn. *schedulerclient.Client implements it.
-type Scheduler = recovery.Scheduler
-
 // Options configure an Engine. The fields up to Scheduler are required.
 type Options struct {
 	AppID, Namespace string
@@ -108,7 +106,7 @@ type Options struct {
 	Activities       Activities
 	Actors           Actors
 	Placement        Placement
-	Scheduler        Scheduler
+	Scheduler        recovery.Scheduler
 
 	// Retention returns how long an instance is kept after it has ended with a status. If it is nil or returns false,
 	// the instance stays until it is purged.
@@ -123,7 +121,7 @@ type Options struct {
 	// AssignKey gives a start event its key with workflowkey.Set, or checks the one that it has inherited. It may be nil.
 	AssignKey func(ctx context.Context, start *protos.HistoryEvent)
 	// MaxRunning returns the current limits of a workflow, and must not block. Nil means that there are none.
-	MaxRunning func(workflow string) runqueue.Limits
+	MaxRunning func(workflow string) lanes.Limits
 	// LacksWorker reports whether this sidecar has no worker for a workflow, in which case MaxRunning may not be that of
 	// the app. It must not block. Nil means false.
 	LacksWorker func(workflow string) bool
@@ -217,7 +215,7 @@ func New(o Options) *Engine {
 		o.LacksWorker = func(string) bool { return false }
 	}
 	if o.MaxRunning == nil {
-		o.MaxRunning = func(string) runqueue.Limits { return runqueue.Limits{} }
+		o.MaxRunning = func(string) lanes.Limits { return lanes.Limits{} }
 	}
 	remindersOf := func(kind string) recovery.ReminderClient {
 		return recovery.ReminderClient{Scheduler: o.Scheduler, ActorType: reservedactor.Type(o.Namespace, o.AppID, kind), Collapse: o.ClockJumps}

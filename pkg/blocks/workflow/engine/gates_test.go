@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -59,18 +60,18 @@ var queueOfW = runqueue.Name{Gate: record.LimitGate, Of: "w"}
 func withLimits(t *testing.T, total, perKey int, test func(t *testing.T, env *environment)) {
 	t.Helper()
 	withSDK(t, goSDK, gated, func(t *testing.T, env *environment) {
-		env.limits.Store(runqueue.Limits{Total: total, PerKey: perKey})
+		env.limits.Store(lanes.Limits{Total: total, PerKey: perKey})
 		test(t, env)
 	})
 }
 
-func (env *environment) maxRunning(string) runqueue.Limits {
-	limits, _ := env.limits.Load().(runqueue.Limits)
+func (env *environment) maxRunning(string) lanes.Limits {
+	limits, _ := env.limits.Load().(lanes.Limits)
 	return limits
 }
 
 func (env *environment) reloadLimits(total, perKey int) {
-	env.limits.Store(runqueue.Limits{Total: total, PerKey: perKey})
+	env.limits.Store(lanes.Limits{Total: total, PerKey: perKey})
 	env.engine().Recovery().ReviewOwnQueues()
 }
 
@@ -190,7 +191,7 @@ func TestLimitsChangeWhileInstancesWait(t *testing.T) {
 		assert.Equal(t, "a2 b1 b2", env.runningAfter("a1"))
 		assert.Equal(t, "a3 b1 b2", env.runningAfter("a2"))
 		time.Sleep(time.Hour)
-		env.limits.Store(runqueue.Limits{})
+		env.limits.Store(lanes.Limits{})
 		env.restart()
 		env.engine().Recovery().Scan()
 		assert.Equal(t, "a3 a4 b1 b2 b3", env.runningAfter())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -70,7 +71,7 @@ func (e *Engine) canExist(id string) bool {
 }
 
 func historyLost(damage error) *protos.TaskFailureDetails {
-	return &protos.TaskFailureDetails{ErrorType: FailureHistoryLost, ErrorMessage: damage.Error(), IsNonRetriable: true}
+	return &protos.TaskFailureDetails{ErrorType: raised.FailureHistoryLost, ErrorMessage: damage.Error(), IsNonRetriable: true}
 }
 
 // load reads the record, and repairs it after a failed write, a change of its owner or a migration from Dapr.

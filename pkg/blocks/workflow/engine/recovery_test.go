@@ -21,6 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/raised"
 	"github.com/hyperdapr/dapr/pkg/history/historytest"
 )
 
@@ -407,7 +408,7 @@ func TestALostHistoryFailsTheInstanceAndTellsItsParent(t *testing.T) {
 		delete(env.rows, "p:0000||history-000002")
 		env.mu.Unlock()
 		assert.Contains(t, env.output("p"), "its row history-000002 in the state store is missing")
-		assert.Equal(t, engine.FailureHistoryLost, env.get("p:0000").GetFailureDetails().GetErrorType())
+		assert.Equal(t, raised.FailureHistoryLost, env.get("p:0000").GetFailureDetails().GetErrorType())
 		n, err := env.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
 		require.NoError(t, err)
 		assert.Equal(t, 2, n)

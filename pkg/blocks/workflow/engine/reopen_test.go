@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
-	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -436,7 +436,7 @@ func TestARetryRenewsTheAttemptsOfOpenActivities(t *testing.T) {
 func TestARetryWaitsForASlotAndPublishesOnlyTheNextEnd(t *testing.T) {
 	withEvents(t, resource.LifecycleEvents{}, func(t *testing.T, env *environment) {
 		env.deploy(following("charge sleep"))
-		env.limits.Store(runqueue.Limits{Total: 1})
+		env.limits.Store(lanes.Limits{Total: 1})
 		env.afterOutage("w", "fail")
 		require.NoError(t, env.create("w", "next"))
 		assert.Equal(t, "PENDING", env.retry("i").Status)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
@@ -34,7 +35,7 @@ func (e *Engine) serveQueue(ctx context.Context, c *host.Call) (*app.Response, e
 // membership is an instance in one queue.
 type membership struct {
 	queue  runqueue.Name
-	member runqueue.Member
+	member lanes.Member
 }
 
 func (m membership) key(kind workKind) workKey {
@@ -47,10 +48,10 @@ func membershipsOf(rec *record.Instance, start *event) (all []membership) {
 	t := rec.Ticket()
 	if t.Ordered && start != nil {
 		// All instances share one lane, because keys that took turns would change the order.
-		all = append(all, membership{runqueue.NameOf(record.OrderingGate, start), runqueue.Member{ID: rec.ID, Ticket: t.ID}})
+		all = append(all, membership{runqueue.NameOf(record.OrderingGate, start), lanes.Member{ID: rec.ID, Ticket: t.ID}})
 	}
 	if t.Limited && start != nil {
-		all = append(all, membership{runqueue.NameOf(record.LimitGate, start), runqueue.Member{ID: rec.ID, Ticket: t.ID, Key: workflowkey.Of(start)}})
+		all = append(all, membership{runqueue.NameOf(record.LimitGate, start), lanes.Member{ID: rec.ID, Ticket: t.ID, Key: workflowkey.Of(start)}})
 	}
 	return all
 }
@@ -103,7 +104,7 @@ func (e *Engine) purgeRecord(ctx context.Context, rec *record.Instance, start *e
 }
 
 // admit implements runqueue.Options.Admit.
-func (e *Engine) admit(ctx context.Context, gate record.Gate, m runqueue.Member) (bool, error) {
+func (e *Engine) admit(ctx context.Context, gate record.Gate, m lanes.Member) (bool, error) {
 	method := methodAdmitLimited
 	if gate == record.OrderingGate {
 		method = methodAdmitOrdered

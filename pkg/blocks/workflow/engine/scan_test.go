@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
 func (s *sidecar) ScanActors(_ context.Context, _, _ string, visit func(id string, value []byte)) error {
 	if s.env.cannotList.Load() {
-		return state.ErrCannotList
+		return stateerr.ErrCannotList
 	}
 	s.env.scans.Add(1)
 	s.env.mu.Lock()

@@ -4,27 +4,27 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
-// Probe implements testhooks.Prober. A waiting client is counted at the instance's owner, and not at the sidecar that
+// Probe implements testapi.Prober. A waiting client is counted at the instance's owner, and not at the sidecar that
 // it has called, so that it stops counting as soon as the instance ends.
-func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
+func (e *Engine) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 	reviewing := e.recovery.Reviewing()
 	busy, count := e.queues.Activity()
 	s.Count += count
 	if busy || reviewing {
-		s.Add(testhooks.Workflow, "a queue of workflow instances advances")
+		s.Add(testapi.Workflow, "a queue of workflow instances advances")
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.Count += e.mailboxes.wakeups
 	for id, w := range e.waits.all(anyWait) {
 		if w.isStalled() {
-			s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
+			s.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
 		}
 		if w.reason == forWorker || w.reason == forPermit {
-			s.Add(testhooks.Workflow, fmt.Sprintf("the workflow instance %s waits for a worker", id))
+			s.Add(testapi.Workflow, fmt.Sprintf("the workflow instance %s waits for a worker", id))
 		}
 	}
 	for id, in := range e.instances {
@@ -35,7 +35,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 			if err := in.lastError(ownWork); err != "" {
 				what += " again after: " + err
 			}
-			s.Add(testhooks.Workflow, what)
+			s.Add(testapi.Workflow, what)
 		}
 		if hasGoroutine || in.data.start == nil && !in.evictedAtRest {
 			continue

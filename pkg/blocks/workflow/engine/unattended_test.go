@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 func TestInstancesWithoutAWorkerLeaveTheMemoryAndDoNotRetry(t *testing.T) {
@@ -36,8 +36,8 @@ func TestInstancesWithoutAWorkerLeaveTheMemoryAndDoNotRetry(t *testing.T) {
 		assert.Equal(t, turns, env.turns.Load())
 		assert.Zero(t, env.engine().Count(workflowType))
 		assert.NotContains(t, env.log.String(), "WARN")
-		var status testhooks.Status
-		env.engine().Probe(t.Context(), testhooks.Probe{}, &status)
+		var status testapi.Status
+		env.engine().Probe(t.Context(), testapi.Probe{}, &status)
 		assert.Contains(t, fmt.Sprint(status), "waits for a worker")
 
 		connected.Store(true)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/explain"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
@@ -78,11 +79,11 @@ type limit struct {
 	text    string
 	perKey  bool
 	running int
-	holders []runqueue.Member
+	holders []lanes.Member
 }
 
 // limitOf prefers a full limit of the key, because the end of another key's instance would not help then.
-func (v View) limitOf(name runqueue.Name, key string, place runqueue.Place, status runqueue.Status) limit {
+func (v View) limitOf(name runqueue.Name, key string, place lanes.Place, status runqueue.Status) limit {
 	l := limit{text: "maxRunning of " + name.Of, running: status.Running, holders: status.Holders}
 	switch limits := v.Queues.Limits(name); {
 	case name.Gate == record.OrderingGate:
@@ -90,7 +91,7 @@ func (v View) limitOf(name runqueue.Name, key string, place runqueue.Place, stat
 	case key != "" && full(place.Running, limits.PerKey):
 		return limit{
 			text: fmt.Sprintf("perKey.maxRunning (%d for %s with the key %s)", limits.PerKey, name.Of, key), perKey: true, running: place.Running,
-			holders: slices.DeleteFunc(slices.Clone(status.Holders), func(m runqueue.Member) bool { return m.Key != key }),
+			holders: slices.DeleteFunc(slices.Clone(status.Holders), func(m lanes.Member) bool { return m.Key != key }),
 		}
 	case limits.Total > 0:
 		l.text = fmt.Sprintf("maxRunning (%d for %s)", limits.Total, name.Of)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -29,12 +30,12 @@ const (
 
 // Queues has the reading methods of package runqueue.
 type Queues interface {
-	Place(ctx context.Context, name runqueue.Name, instanceID string, ticket uint64) (runqueue.Place, error)
-	Places(ctx context.Context, name runqueue.Name, members []runqueue.Member) ([]runqueue.Place, error)
+	Place(ctx context.Context, name runqueue.Name, instanceID string, ticket uint64) (lanes.Place, error)
+	Places(ctx context.Context, name runqueue.Name, members []lanes.Member) ([]lanes.Place, error)
 	Describe(ctx context.Context, name runqueue.Name, maxHolders int) (runqueue.Status, error)
 	Contended(ctx context.Context, limit int) ([]runqueue.Name, error)
 	Owns(name runqueue.Name) bool
-	Limits(name runqueue.Name) runqueue.Limits
+	Limits(name runqueue.Name) lanes.Limits
 }
 
 // View reads the queues of one app. Its results name instances of any key, so they are only for that app's own API.
@@ -59,7 +60,7 @@ func (v View) Places(ctx context.Context, page []record.Summary) []*workflowapi.
 		if !s.Ticket.Queued() {
 			continue
 		}
-		places[i] = placeOf(s, runqueue.Place{})
+		places[i] = placeOf(s, lanes.Place{})
 		queued++
 		if queued <= maxPlaces {
 			name := runqueue.NameOf(s.Ticket.Awaits, s.Start)
@@ -68,9 +69,9 @@ func (v View) Places(ctx context.Context, page []record.Summary) []*workflowapi.
 	}
 	names := slices.Collect(maps.Keys(indexes))
 	inParallel(ctx, len(names), func(n int) {
-		var members []runqueue.Member
+		var members []lanes.Member
 		for _, i := range indexes[names[n]] {
-			members = append(members, runqueue.Member{ID: page[i].ID, Ticket: page[i].Ticket.ID})
+			members = append(members, lanes.Member{ID: page[i].ID, Ticket: page[i].Ticket.ID})
 		}
 		if found, err := v.Queues.Places(ctx, names[n], members); err == nil {
 			for m, i := range indexes[names[n]] {
@@ -81,7 +82,7 @@ func (v View) Places(ctx context.Context, page []record.Summary) []*workflowapi.
 	return places
 }
 
-func placeOf(s record.Summary, place runqueue.Place) *workflowapi.QueuePlace {
+func placeOf(s record.Summary, place lanes.Place) *workflowapi.QueuePlace {
 	p := &workflowapi.QueuePlace{Kind: workflowapi.QueueOfLimit}
 	if s.Ticket.Awaits == record.OrderingGate {
 		p.Kind = workflowapi.QueueOfOrderingKey
@@ -94,7 +95,7 @@ func placeOf(s record.Summary, place runqueue.Place) *workflowapi.QueuePlace {
 
 // holder is an instance with a slot. The status is "" if its record cannot be read.
 type holder struct {
-	runqueue.Member
+	lanes.Member
 	status  string
 	updated time.Time
 	// idle is the time since updated.
@@ -109,7 +110,7 @@ func (h holder) standsStill() bool {
 }
 
 // holders reads the statuses of members, and moves those that stand still to the front.
-func (v View) holders(ctx context.Context, members []runqueue.Member) []holder {
+func (v View) holders(ctx context.Context, members []lanes.Member) []holder {
 	all := make([]holder, len(members))
 	for i, m := range members {
 		all[i].Member = m

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/queueview"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
@@ -22,7 +23,7 @@ import (
 
 // queue is a mock in which 3 instances with the key "a" wait. An ID has the form KEY-STATUS.
 type queue struct {
-	limits  runqueue.Limits
+	limits  lanes.Limits
 	holders []string
 	err     error
 	// age is the time since each holder has changed.
@@ -30,15 +31,15 @@ type queue struct {
 	reads atomic.Int32
 }
 
-func (q *queue) Place(_ context.Context, _ runqueue.Name, id string, _ uint64) (runqueue.Place, error) {
+func (q *queue) Place(_ context.Context, _ runqueue.Name, id string, _ uint64) (lanes.Place, error) {
 	q.reads.Add(1)
 	if id[0] != 'a' || q.err != nil {
-		return runqueue.Place{}, q.err
+		return lanes.Place{}, q.err
 	}
-	return runqueue.Place{Position: 2, Waiting: 3, Running: 1}, nil
+	return lanes.Place{Position: 2, Waiting: 3, Running: 1}, nil
 }
 
-func (q *queue) Places(ctx context.Context, name runqueue.Name, members []runqueue.Member) (places []runqueue.Place, _ error) {
+func (q *queue) Places(ctx context.Context, name runqueue.Name, members []lanes.Member) (places []lanes.Place, _ error) {
 	for _, m := range members {
 		place, _ := q.Place(ctx, name, m.ID, m.Ticket)
 		places = append(places, place)
@@ -49,7 +50,7 @@ func (q *queue) Places(ctx context.Context, name runqueue.Name, members []runque
 func (q *queue) Describe(context.Context, runqueue.Name, int) (runqueue.Status, error) {
 	s := runqueue.Status{Waiting: 3, Running: len(q.holders)}
 	for _, id := range q.holders {
-		s.Holders = append(s.Holders, runqueue.Member{ID: id, Key: id[:1]})
+		s.Holders = append(s.Holders, lanes.Member{ID: id, Key: id[:1]})
 	}
 	return s, q.err
 }
@@ -60,7 +61,7 @@ func (*queue) Contended(context.Context, int) ([]runqueue.Name, error) {
 
 func (*queue) Owns(name runqueue.Name) bool { return name.Of == "deploy" }
 
-func (q *queue) Limits(runqueue.Name) runqueue.Limits { return q.limits }
+func (q *queue) Limits(runqueue.Name) lanes.Limits { return q.limits }
 
 func (q *queue) view() queueview.View {
 	now := func() time.Time { return time.Time{}.Add(q.age) }
@@ -79,13 +80,13 @@ func queuedAt(gate record.Gate) record.Summary {
 
 func TestOnlyAHolderThatStandsInTheWayIsASymptom(t *testing.T) {
 	for _, c := range []struct {
-		limits           runqueue.Limits
+		limits           lanes.Limits
 		holders, command string
 	}{
-		{runqueue.Limits{Total: 2}, "a-RUNNING b-PENDING", ""},
-		{runqueue.Limits{Total: 2}, "a-RUNNING b-STALLED", "terminate b-STALLED"},
-		{runqueue.Limits{PerKey: 1}, "a-RUNNING b-STALLED", ""},
-		{runqueue.Limits{PerKey: 1}, "b-STALLED a-SUSPENDED", "resume a-SUSPENDED"},
+		{lanes.Limits{Total: 2}, "a-RUNNING b-PENDING", ""},
+		{lanes.Limits{Total: 2}, "a-RUNNING b-STALLED", "terminate b-STALLED"},
+		{lanes.Limits{PerKey: 1}, "a-RUNNING b-STALLED", ""},
+		{lanes.Limits{PerKey: 1}, "b-STALLED a-SUSPENDED", "resume a-SUSPENDED"},
 	} {
 		found := (&queue{limits: c.limits, holders: strings.Fields(c.holders)}).view().Symptoms(t.Context())
 		if c.command == "" {
@@ -100,7 +101,7 @@ func TestOnlyAHolderThatStandsInTheWayIsASymptom(t *testing.T) {
 }
 
 func TestATerminatedHolderBecomesASymptom(t *testing.T) {
-	q := &queue{limits: runqueue.Limits{Total: 2}, holders: []string{"a-RUNNING", "b-TERMINATED"}, age: 29 * time.Second}
+	q := &queue{limits: lanes.Limits{Total: 2}, holders: []string{"a-RUNNING", "b-TERMINATED"}, age: 29 * time.Second}
 	assert.Empty(t, q.view().Symptoms(t.Context()))
 	q.age = 30 * time.Second
 	found := q.view().Symptoms(t.Context())
@@ -116,7 +117,7 @@ func TestExplain(t *testing.T) {
 	assert.Equal(t, "the ordering key live: at most place 2 of 3; held by b-RUNNING", explain(&queue{holders: []string{"b-RUNNING"}}, record.OrderingGate).What)
 	assert.Contains(t, explain(&queue{err: errors.New("down")}, record.LimitGate).What, "cannot be read: down")
 
-	many := &queue{limits: runqueue.Limits{Total: 8}, holders: append(slices.Repeat([]string{"b-RUNNING"}, 7), "c-STALLED")}
+	many := &queue{limits: lanes.Limits{Total: 8}, holders: append(slices.Repeat([]string{"b-RUNNING"}, 7), "c-STALLED")}
 	assert.Regexp(t, `held by c-STALLED \(stalled\)(, b-RUNNING){4} and 3 more$`, explain(many, record.LimitGate).What)
 	many.limits.PerKey = 1
 	w := explain(many, record.LimitGate)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/blocks/state/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/store"
 )
 
 const (
@@ -291,7 +292,7 @@ func (w *writer) outcome(ctx context.Context, row []byte, failure error) error {
 		return errReencrypted
 	}
 	// Many drivers have no ETagError for a first write.
-	createdByAnother := w.in.row == nil && found(item) && !state.Unanswered(failure)
+	createdByAnother := w.in.row == nil && found(item) && !store.Unanswered(failure)
 	if wrongETag || createdByAnother {
 		return ErrConflict
 	}

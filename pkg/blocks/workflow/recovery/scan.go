@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -83,7 +84,7 @@ func (c *Controller) scan(ctx context.Context, kind string) error {
 	}
 	// ErrCannotList is not retried. On a store that cannot list its instances, each instance has its own recovery
 	// reminder, so recovery after a crash does not depend on a scan.
-	if err == nil || errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore) {
+	if err == nil || errors.Is(err, stateerr.ErrCannotList) || errors.Is(err, state.ErrNoActorStore) {
 		return nil
 	}
 	backoff.Sleep(ctx, time.Duration(agenda.Reads)*retryDelayPerRead)

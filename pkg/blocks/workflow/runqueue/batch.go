@@ -72,7 +72,7 @@ func (q *Queues) run(ctx context.Context, name Name) {
 // batch is one transaction of a queue.
 type batch struct {
 	workingCopy
-	limits Limits
+	limits lanes.Limits
 	// isOwner says that this sidecar owns the queue. Only the owner hands out free slots, because replicas can have
 	// different limits during a rollout.
 	isOwner bool
@@ -80,7 +80,7 @@ type batch struct {
 	requests []*request
 	// admitted has the members that got a slot and must be told so. A member that joined in this batch is left out,
 	// because the response to its join tells it.
-	admitted []Member
+	admitted []lanes.Member
 }
 
 // apply applies requests in order and hands out free slots, in memory. It stops before the transaction could change more
@@ -108,7 +108,7 @@ func (b *batch) apply(requests []*request, room int) {
 	for _, r := range b.requests {
 		if r.method == methodJoin {
 			r.holds = b.queue.Holds(r.Member)
-			b.admitted = slices.DeleteFunc(b.admitted, func(m Member) bool { return m == r.Member })
+			b.admitted = slices.DeleteFunc(b.admitted, func(m lanes.Member) bool { return m == r.Member })
 		}
 	}
 }
@@ -174,7 +174,7 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 	return q.commit(ctx, &b.head, rows, b.admitted)
 }
 
-func membersOf(requests []*request) (members []Member) {
+func membersOf(requests []*request) (members []lanes.Member) {
 	for _, r := range requests {
 		if r.method != methodAdvance {
 			members = append(members, r.Member)
@@ -184,7 +184,7 @@ func membersOf(requests []*request) (members []Member) {
 }
 
 // commit writes a queue, and tells the admitted instances in the background.
-func (q *Queues) commit(ctx context.Context, h *head, rows map[string]*lanes.Row, admitted []Member) (err error) {
+func (q *Queues) commit(ctx context.Context, h *head, rows map[string]*lanes.Row, admitted []lanes.Member) (err error) {
 	release := func() {}
 	if len(admitted) > 0 {
 		release, err = q.o.Recovery.Cover(ctx)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
@@ -24,8 +25,8 @@ const (
 
 // request is a call of a queue.
 type request struct {
-	Queue  Name   `json:"queue"`
-	Member Member `json:"member"`
+	Queue  Name         `json:"queue"`
+	Member lanes.Member `json:"member"`
 
 	method string
 	// holds says whether a joining member has a slot. Read it only after receiving from result.
@@ -36,19 +37,19 @@ type request struct {
 // Join adds an instance to a queue, and reports whether the instance has a slot. If not, Options.Admit is called when it
 // gets one. The instance's ticket must be committed first, or a review would take the slot away. Every error of Join,
 // Hold and Leave can be retried.
-func (q *Queues) Join(ctx context.Context, name Name, m Member) (bool, error) {
+func (q *Queues) Join(ctx context.Context, name Name, m lanes.Member) (bool, error) {
 	return q.call(ctx, methodJoin, name, m)
 }
 
 // Hold gives a slot to an instance that is already past the queue, even above the limit, as is needed after the queue's
 // rows were lost.
-func (q *Queues) Hold(ctx context.Context, name Name, m Member) error {
+func (q *Queues) Hold(ctx context.Context, name Name, m lanes.Member) error {
 	_, err := q.call(ctx, methodHold, name, m)
 	return err
 }
 
 // Leave removes an instance from a queue and frees its slot. The end of the instance must be committed first.
-func (q *Queues) Leave(ctx context.Context, name Name, m Member) error {
+func (q *Queues) Leave(ctx context.Context, name Name, m lanes.Member) error {
 	_, err := q.call(ctx, methodLeave, name, m)
 	return err
 }
@@ -56,7 +57,7 @@ func (q *Queues) Leave(ctx context.Context, name Name, m Member) error {
 // Purged removes a purged instance from a queue. The instance cannot retry, so after a failure a review frees its slot.
 // If no sidecar hosts the queue (hasOwner is false), this sidecar writes the rows itself, which the ETag check makes
 // safe.
-func (q *Queues) Purged(ctx context.Context, name Name, m Member, hasOwner bool) {
+func (q *Queues) Purged(ctx context.Context, name Name, m lanes.Member, hasOwner bool) {
 	var err error
 	if hasOwner {
 		err = q.Leave(ctx, name, m)
@@ -68,7 +69,7 @@ func (q *Queues) Purged(ctx context.Context, name Name, m Member, hasOwner bool)
 	}
 }
 
-func (q *Queues) call(ctx context.Context, method string, name Name, m Member) (bool, error) {
+func (q *Queues) call(ctx context.Context, method string, name Name, m lanes.Member) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	data, err := json.Marshal(request{Queue: name, Member: m})
@@ -110,7 +111,7 @@ func (q *Queues) Serve(ctx context.Context, c *host.Call) (*app.Response, error)
 // followRecord removes a member, unless a restore of the store has undone the end of its instance. The restore can come
 // between the read of the record and the commit, so followRecord repeats both until the queue agrees with the record.
 // Otherwise a restored instance would run uncounted, or wait for ever.
-func (q *Queues) followRecord(ctx context.Context, name Name, m Member) error {
+func (q *Queues) followRecord(ctx context.Context, name Name, m lanes.Member) error {
 	for applied := ""; ; {
 		ticket, err := q.o.Records.ActiveTicket(ctx, m.ID)
 		if err != nil {

@@ -1,6 +1,10 @@
 package runqueue
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
+)
 
 // storedLimits is Limits in the head of a queue.
 type storedLimits struct {
@@ -20,7 +24,7 @@ func (b *batch) adoptLimits(lacksWorker bool) {
 	}
 	stored := b.head.Limits
 	b.head.Limits = storedLimits{stricter(stored.Total, b.limits.Total), stricter(stored.PerKey, b.limits.PerKey)}
-	b.limits = cmp.Or(Limits(b.head.Limits), Limits{Total: 1})
+	b.limits = cmp.Or(lanes.Limits(b.head.Limits), lanes.Limits{Total: 1})
 }
 
 // stricter returns the lower of two limits, where 0 means no limit.

@@ -15,7 +15,7 @@ type Status struct {
 	Name
 	Waiting, Running int
 	// Holders are the oldest of the instances with a slot.
-	Holders []Member
+	Holders []lanes.Member
 }
 
 // Describe returns the status of a queue, with one read for the queue and one for each of at most maxHolders holders.
@@ -25,14 +25,14 @@ func (q *Queues) Describe(ctx context.Context, name Name, maxHolders int) (Statu
 }
 
 // Place returns where an instance waits in a queue, among the instances with the same key.
-func (q *Queues) Place(ctx context.Context, name Name, id string, ticket uint64) (Place, error) {
-	places, err := q.Places(ctx, name, []Member{{ID: id, Ticket: ticket}})
+func (q *Queues) Place(ctx context.Context, name Name, id string, ticket uint64) (lanes.Place, error) {
+	places, err := q.Places(ctx, name, []lanes.Member{{ID: id, Ticket: ticket}})
 	return places[0], err
 }
 
 // Places is Place for many members, and reads each row at most once. The members' Key fields may be empty.
-func (q *Queues) Places(ctx context.Context, name Name, members []Member) ([]Place, error) {
-	places := make([]Place, len(members))
+func (q *Queues) Places(ctx context.Context, name Name, members []lanes.Member) ([]lanes.Place, error) {
+	places := make([]lanes.Place, len(members))
 	w, err := q.store.open(ctx, name, workingCopy{})
 	if err != nil {
 		return places, err
@@ -60,7 +60,7 @@ func (q *Queues) Contended(ctx context.Context, limit int) (names []Name, _ erro
 
 // holders returns the head of a queue and up to limit members that hold a slot, oldest first. Concurrent writes cannot
 // make it skip a member that keeps its slot, because holders never change their order.
-func (q *Queues) holders(ctx context.Context, actorID string, limit int) (h head, members []Member, err error) {
+func (q *Queues) holders(ctx context.Context, actorID string, limit int) (h head, members []lanes.Member, err error) {
 	h, err = q.store.head(ctx, actorID)
 	limit = min(limit, h.Running)
 	var keys []string

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 )
 
@@ -23,7 +24,7 @@ const (
 
 // admitAll tells instances that they have a slot. If an instance does not need its slot, for example because it was
 // terminated, the slot is freed.
-func (q *Queues) admitAll(ctx context.Context, name Name, members []Member) error {
+func (q *Queues) admitAll(ctx context.Context, name Name, members []lanes.Member) error {
 	var group errgroup.Group
 	for _, m := range members {
 		q.admitting <- struct{}{}
@@ -53,7 +54,7 @@ func (q *Queues) Review(ctx context.Context, actorID string) error {
 		return fmt.Errorf("review a queue of workflow instances: %w", err)
 	}
 	var failure error
-	var unaware []Member
+	var unaware []lanes.Member
 	for _, m := range holders {
 		ticket, err := q.o.Records.ActiveTicket(ctx, m.ID)
 		switch {
@@ -68,14 +69,14 @@ func (q *Queues) Review(ctx context.Context, actorID string) error {
 		failure = cmp.Or(failure, err)
 	}
 	if h.Waiting > 0 {
-		_, err = q.call(ctx, methodAdvance, h.Name, Member{})
+		_, err = q.call(ctx, methodAdvance, h.Name, lanes.Member{})
 	}
 	return cmp.Or(q.admitAll(ctx, h.Name, unaware), failure, err)
 }
 
 // belongs reports whether the ticket in an instance's record confirms a queue's member: the ticket numbers are equal,
 // and the instance has reached this queue.
-func belongs(t record.Ticket, name Name, m Member) bool {
+func belongs(t record.Ticket, name Name, m lanes.Member) bool {
 	return t.ID == m.Ticket && t.Reached(name.Gate)
 }
 

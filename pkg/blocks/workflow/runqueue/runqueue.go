@@ -30,15 +30,6 @@ const (
 	maxAdmitting = 64
 )
 
-type (
-	// Member is an instance in a queue. Its ticket number distinguishes it from earlier instances with the same ID.
-	Member = lanes.Member
-	// Limits has the values of the settings maxRunning and perKey.maxRunning.
-	Limits = lanes.Limits
-	// Place says where an instance waits among those with its key.
-	Place = lanes.Place
-)
-
 // Name identifies a queue within its app.
 type Name struct {
 	Gate record.Gate `json:"gate"`
@@ -99,12 +90,12 @@ type Options struct {
 	Actors    Actors
 	Recovery  Recovery
 	// Limits returns the current limits of a workflow. It must not block.
-	Limits func(workflow string) Limits
+	Limits func(workflow string) lanes.Limits
 	// LacksWorker reports whether this sidecar has no worker for a workflow. It must not block.
 	LacksWorker func(workflow string) bool
 	// Admit tells an instance that it has the slot at a gate, and blocks until that is committed. It returns false if the
 	// instance is known not to need the slot.
-	Admit func(ctx context.Context, gate record.Gate, m Member) (bool, error)
+	Admit func(ctx context.Context, gate record.Gate, m lanes.Member) (bool, error)
 }
 
 // Queues serves the run queues that placement assigns to this sidecar, and is the client for all run queues of the app.
@@ -178,14 +169,14 @@ func (q *Queues) owns(actorID string) bool {
 }
 
 // Limits returns the limits of a queue according to this sidecar's settings.
-func (q *Queues) Limits(name Name) Limits {
+func (q *Queues) Limits(name Name) lanes.Limits {
 	switch name.Gate {
 	case record.OrderingGate:
-		return Limits{Total: 1}
+		return lanes.Limits{Total: 1}
 	case record.LimitGate:
 		return q.o.Limits(name.Of)
 	}
-	return Limits{}
+	return lanes.Limits{}
 }
 
 // background runs work on a goroutine that Close waits for.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/runqueue"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -35,11 +36,11 @@ func withHolders(t *testing.T, ids ...string) *sidecar {
 	s := &sidecar{rows: make(map[string]string)}
 	s.queues = runqueue.New(runqueue.Options{
 		LacksWorker: func(string) bool { return false },
-		Records:     record.New(s, "workflow", record.Options{}), Actors: s, Recovery: s, Limits: func(string) runqueue.Limits { return runqueue.Limits{} },
+		Records:     record.New(s, "workflow", record.Options{}), Actors: s, Recovery: s, Limits: func(string) lanes.Limits { return lanes.Limits{} },
 	})
 	t.Cleanup(s.queues.Close)
 	for _, id := range ids {
-		require.NoError(t, s.queues.Hold(t.Context(), name, runqueue.Member{ID: id, Ticket: 1}))
+		require.NoError(t, s.queues.Hold(t.Context(), name, lanes.Member{ID: id, Ticket: 1}))
 	}
 	return s
 }
@@ -74,7 +75,7 @@ func TestAReaderMissesNoHolderWhileOthersLeave(t *testing.T) {
 		s := withHolders(t, "a", "b", "c", "d")
 		s.beforeRead = func() {
 			for _, id := range leaving {
-				require.NoError(t, s.queues.Leave(t.Context(), name, runqueue.Member{ID: string(id), Ticket: 1}))
+				require.NoError(t, s.queues.Leave(t.Context(), name, lanes.Member{ID: string(id), Ticket: 1}))
 			}
 		}
 		status, err := s.queues.Describe(t.Context(), name, 10)
@@ -90,7 +91,7 @@ func TestAReaderMissesNoHolderWhileOthersLeave(t *testing.T) {
 func TestANewerFormatIsLeftAlone(t *testing.T) {
 	s := withHolders(t, "a")
 	s.rows["head"] = strings.Replace(s.rows["head"], `"version":1`, `"version":2`, 1)
-	assert.ErrorContains(t, s.queues.Leave(t.Context(), name, runqueue.Member{ID: "a", Ticket: 1}), "upgrade this one")
+	assert.ErrorContains(t, s.queues.Leave(t.Context(), name, lanes.Member{ID: "a", Ticket: 1}), "upgrade this one")
 }
 
 func FuzzReadersEndOnDamagedRows(f *testing.F) {

@@ -49,7 +49,7 @@ type head struct {
 func (h *head) exists() bool { return h.Version != 0 }
 
 // listing returns the queue as a member of the directory.
-func (h *head) listing() Member { return Member{ID: h.actorID(), Ticket: h.Incarnation} }
+func (h *head) listing() lanes.Member { return lanes.Member{ID: h.actorID(), Ticket: h.Incarnation} }
 
 // store reads and writes the rows of queues.
 type store struct {
@@ -119,7 +119,7 @@ func (s store) open(ctx context.Context, name Name, last workingCopy) (_ working
 
 // prefetch concurrently reads the rows that requests for some members will need. It makes no bulk read, because some
 // drivers report the rest of an interrupted one as missing, and the queue would then overwrite those rows.
-func (s store) prefetch(ctx context.Context, w workingCopy, members []Member) error {
+func (s store) prefetch(ctx context.Context, w workingCopy, members []lanes.Member) error {
 	actorID := w.head.actorID()
 	for keys := w.queue.Unread(members); len(keys) > 0; keys = w.queue.Unread(members) {
 		rows := make([]*lanes.Row, len(keys))

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // handOver is the real time that a failure and its free slot get to reach other sidecars.
@@ -42,8 +42,8 @@ func (w *Watcher) track(own *wait) (forget func()) {
 	}
 }
 
-// Probe implements testhooks.Prober. It reports the limits as due times. Package activity reports what runs.
-func (w *Watcher) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
+// Probe implements testapi.Prober. It reports the limits as due times. Package activity reports what runs.
+func (w *Watcher) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 	defer w.Review() // the clock may have jumped
 	w.mu.Lock()
 	defer w.mu.Unlock()

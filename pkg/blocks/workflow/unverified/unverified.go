@@ -13,6 +13,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
+	"github.com/hyperdapr/dapr/pkg/blocks/state/stateerr"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -168,7 +169,7 @@ func (t *Tracker) list(ctx context.Context, q record.Query) record.Page {
 		if err == nil {
 			return page
 		}
-		if errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore) || delays.Wait(ctx) != nil {
+		if errors.Is(err, stateerr.ErrCannotList) || errors.Is(err, state.ErrNoActorStore) || delays.Wait(ctx) != nil {
 			return record.Page{}
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource/yamlfile"
@@ -51,7 +51,7 @@ func isOutside(c *resource.Component, projectDir string) bool {
 	}
 	var onLocalBroker, namespaced bool
 	for _, setting := range c.Spec.Metadata {
-		onLocalBroker = onLocalBroker || setting.EnvRef == local.BrokerURLEnv // The parser turns local://broker into that.
+		onLocalBroker = onLocalBroker || setting.EnvRef == localbroker.URLVariable // The parser turns local://broker into that.
 		if setting.Value == nil {
 			continue
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
@@ -268,12 +268,12 @@ func (e *environment) configureSidecars(apps []runner.RunOptions, res *resources
 
 // addBrokerVariables gives a sidecar the address and the key of the broker, and lets its components read them.
 func (e *environment) addBrokerVariables(app *runner.RunOptions) {
-	app.Isolation.Env = append(app.Isolation.Env, local.BrokerURLEnv+"=nats://"+e.broker, local.BrokerKeyEnv+"="+e.brokerKey)
+	app.Isolation.Env = append(app.Isolation.Env, localbroker.URLVariable+"=nats://"+e.broker, localbroker.KeyVariable+"="+e.brokerKey)
 	allowed := strings.Fields(sidecarVariable(app, envKeys))
 	if len(allowed) == 0 {
 		return
 	}
-	allowed = append(allowed, local.BrokerURLEnv, local.BrokerKeyEnv)
+	allowed = append(allowed, localbroker.URLVariable, localbroker.KeyVariable)
 	app.Isolation.Env = append(app.Isolation.Env, envKeys+"="+strings.Join(allowed, " "))
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -92,8 +92,8 @@ func setDriver(c *resource.Component, driver string, server ...resource.NameValu
 // share one stream, so each gets a prefix for its topics if there are several.
 func brokerSettings(name string, allNames []string) []resource.NameValuePair {
 	settings := []resource.NameValuePair{
-		{Name: "natsURL", EnvRef: local.BrokerURLEnv},
-		{Name: "seedKey", EnvRef: local.BrokerKeyEnv},
+		{Name: "natsURL", EnvRef: localbroker.URLVariable},
+		{Name: "seedKey", EnvRef: localbroker.KeyVariable},
 		setting("jwt", "none"),
 		setting("streamName", "topics"),
 	}

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
@@ -156,7 +156,7 @@ func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Re
 
 // usesLocalBroker reports whether a component connects to the broker of "dapr run".
 func usesLocalBroker(c *resource.Component) bool {
-	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == local.BrokerURLEnv })
+	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == localbroker.URLVariable })
 }
 
 // category returns the first part of a component's type, such as "state".

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/system/environ"
@@ -34,7 +34,7 @@ var outerVariables = []string{
 	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_SIDECARS", "DAPR_UNIX_DOMAIN_SOCKET",
 	"DAPR_GRPC_HOST", "DAPR_SIDECAR_IP", "DAPR_SCHEDULER_HOST_ADDRESS_DNS_A", localservice.FolderEnv, localservice.StarterEnv, localservice.ProviderEnv,
 	"DAPR_CLIENT_HTTPENDPOINT", "DAPR_CLIENT_GRPCENDPOINT", "DAPR_CLIENT_HTTPPORT", "DAPR_CLIENT_GRPCPORT", // of Spring Boot
-	local.BrokerURLEnv, local.BrokerKeyEnv, testapi.Env, URLEnv, TokenEnv,
+	localbroker.URLVariable, localbroker.KeyVariable, testapi.Env, URLEnv, TokenEnv,
 }
 
 // sidecarVariables describe the sidecar of the command.

@@ -23,13 +23,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
-// Components read the address of the local service's broker, and the key for it, from
-// these variables of the sidecar. So the files of the components have neither.
-const (
-	BrokerURLEnv = localbroker.URLVariable
-	BrokerKeyEnv = localbroker.KeyVariable
-)
-
 const (
 	// Timeout is the time in which the local service must start or end.
 	Timeout = 30 * time.Second
@@ -41,7 +34,7 @@ const (
 // usesBroker reports whether a component needs the broker of the local service.
 func usesBroker(components []*resource.Component) bool {
 	return slices.ContainsFunc(components, func(c *resource.Component) bool {
-		return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == BrokerURLEnv })
+		return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == localbroker.URLVariable })
 	})
 }
 
@@ -210,7 +203,7 @@ func (u *Use) configuration() *resource.Configuration {
 
 // provide is Start for the needs that the app did not have before.
 func (u *Use) provide(running context.Context, components []*resource.Component, config *resource.Configuration, mtls bool) error {
-	broker := !u.hasBroker && usesBroker(components) && environ.Get(u.Env, BrokerURLEnv) == ""
+	broker := !u.hasBroker && usesBroker(components) && environ.Get(u.Env, localbroker.URLVariable) == ""
 	u.hasBroker = u.hasBroker || broker
 	needs := u.needs(components, config)
 	if !broker && len(needs) == 0 && !mtls {
@@ -246,7 +239,7 @@ func (u *Use) provide(running context.Context, components []*resource.Component,
 		return fmt.Errorf("spec.mtls.enabled is true in %s, but there is no certificate authority: %w", u.Config, err)
 	}
 	if broker && !u.following { // else the sidecar runs already, and reads both from the service's directory
-		u.SidecarEnv = append(u.SidecarEnv, BrokerURLEnv+"=nats://"+s.Broker, BrokerKeyEnv+"="+s.BrokerKey)
+		u.SidecarEnv = append(u.SidecarEnv, localbroker.URLVariable+"=nats://"+s.Broker, localbroker.KeyVariable+"="+s.BrokerKey)
 	}
 	done := make(chan struct{})
 	first := len(u.stops) == 0

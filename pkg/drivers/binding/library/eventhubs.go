@@ -14,7 +14,7 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
@@ -36,14 +36,14 @@ type eventHubs struct {
 // Init implements binding.Driver.
 func (h *eventHubs) Init(ctx context.Context, m bindings.Metadata) error {
 	const order = "enableInOrderMessageDelivery"
-	m.Properties = pubsub.WithDefaults(m.Properties, map[string]string{order: "true"})
-	if h.ordered = kitstrings.IsTruthy(pubsub.Setting(m.Properties, order)); h.ordered {
+	m.Properties = broker.WithDefaults(m.Properties, map[string]string{order: "true"})
+	if h.ordered = kitstrings.IsTruthy(broker.Setting(m.Properties, order)); h.ordered {
 		h.retries = retry.DefaultConfig()
 		h.retries.MaxElapsedTime = 0
 		if err := retry.DecodeConfigWithPrefix(&h.retries, m.Properties, "backOff"); err != nil {
 			return fmt.Errorf("metadata that begins with backOff: %w", err)
 		}
-		pubsub.Replace(m.Properties, "backOffMaxRetries", "0") // Read repeats events itself
+		broker.Replace(m.Properties, "backOffMaxRetries", "0") // Read repeats events itself
 	}
 	return h.InputOutputBinding.Init(ctx, m)
 }

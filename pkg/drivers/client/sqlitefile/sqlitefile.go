@@ -21,9 +21,9 @@ import (
 	"modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
-	"github.com/hyperdapr/dapr/pkg/runtime/testhooks"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/sqliteguard"
@@ -92,7 +92,7 @@ func New(ctx context.Context, settings metadata.Base, format Format) (*File, err
 // syncOptions makes each commit wait for the disk, unless the file ends with a run of "dapr test". On macOS, only
 // fullfsync empties the drive's cache.
 func syncOptions(settings metadata.Base) string {
-	if disposable, _ := settings.GetProperty(testhooks.DisposableSetting); disposable == "true" {
+	if disposable, _ := settings.GetProperty(testapi.DisposableSetting); disposable == "true" {
 		return "&_pragma=synchronous(OFF)"
 	}
 	return "&_pragma=synchronous(FULL)&_pragma=fullfsync(ON)"

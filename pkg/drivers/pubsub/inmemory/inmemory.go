@@ -20,7 +20,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull"
 )
 
@@ -50,8 +50,8 @@ type driver struct {
 // subscriber is a subscription of one topic.
 type subscriber struct {
 	topic      string
-	waiting    chan *pubsub.Delivery
-	failed     *pull.DelayQueue[*pubsub.Delivery]
+	waiting    chan *broker.Delivery
+	failed     *pull.DelayQueue[*broker.Delivery]
 	failedSize atomic.Int64
 	ended      <-chan struct{}
 }
@@ -65,16 +65,16 @@ func New(l logger.Logger) contrib.PubSub {
 
 // Init implements contrib.PubSub.
 func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
-	mode := pubsub.Setting(m.Properties, contrib.ConcurrencyKey)
+	mode := broker.Setting(m.Properties, contrib.ConcurrencyKey)
 	d.mode = contrib.ConcurrencyMode(mode)
 	_, err := contrib.Concurrency(map[string]string{contrib.ConcurrencyKey: mode})
 	return err
 }
 
-// Behaviour implements pubsub.Declarer. By default, quick events stay in order.
-func (d *driver) Behaviour() pubsub.Behaviour {
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Volatile: true, KeepsOrder: true, Parallel: 1, Matches: matches, ReportsWildcard: true}
-	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
+// Behaviour implements broker.Declarer. By default, quick events stay in order.
+func (d *driver) Behaviour() broker.Behaviour {
+	b := broker.Behaviour{Redelivery: broker.Counted, Volatile: true, KeepsOrder: true, Parallel: 1, Matches: matches, ReportsWildcard: true}
+	b.Broadcast = func(req contrib.SubscribeRequest) broker.Tail { return &tail{driver: d, req: req} }
 	switch d.mode {
 	case contrib.Single:
 		b.ParallelSetting = contrib.ConcurrencyKey
@@ -130,8 +130,8 @@ func matches(pattern, topic string) bool {
 	return wildcard && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix)
 }
 
-func (s *subscriber) delivery(m *contrib.NewMessage, failures int) *pubsub.Delivery {
-	return &pubsub.Delivery{NewMessage: m, Failures: failures, Acknowledge: func() error { return nil }, Postpone: func(pause time.Duration) error {
+func (s *subscriber) delivery(m *contrib.NewMessage, failures int) *broker.Delivery {
+	return &broker.Delivery{NewMessage: m, Failures: failures, Acknowledge: func() error { return nil }, Postpone: func(pause time.Duration) error {
 		total := s.failedSize.Add(size(m))
 		if total > maxFailed {
 			s.failedSize.Add(-size(m))
@@ -164,8 +164,8 @@ func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, ha
 	return nil
 }
 
-// Receive implements pubsub.Receiver. The events that wait for a subscription end with it.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Receiver. The events that wait for a subscription end with it.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.ctx.Err() != nil {
@@ -173,7 +173,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(d.ctx, cancel)
-	s := &subscriber{topic: req.Topic, waiting: make(chan *pubsub.Delivery, maxWaiting), failed: pull.NewDelayQueue[*pubsub.Delivery](), ended: ctx.Done()}
+	s := &subscriber{topic: req.Topic, waiting: make(chan *broker.Delivery, maxWaiting), failed: pull.NewDelayQueue[*broker.Delivery](), ended: ctx.Done()}
 	d.subscribers = append(slices.Clip(d.subscribers), s)
 	d.running.Go(func() {
 		for {
@@ -188,7 +188,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 			}
 		}
 	})
-	return pubsub.Channel(ctx, s.waiting, nil), func() {
+	return broker.Channel(ctx, s.waiting, nil), func() {
 		stop()
 		cancel()
 		d.mu.Lock()
@@ -204,8 +204,8 @@ type tail struct {
 	begun  bool
 }
 
-// Receive implements pubsub.Tail.
-func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Tail.
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	if t.begun && t.driver.log != nil {
 		t.driver.log.Warnf("this replica may have missed events of the topic %s, because the in-memory broker keeps none while a subscription is paused", t.req.Topic)
 	}

@@ -13,7 +13,7 @@ import (
 	natsjetstream "github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/jetstream"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
@@ -27,7 +27,7 @@ type properties = map[string]string
 func change(t *testing.T, kind string, before, after properties) (contrib.PubSub, func() *natsjetstream.ConsumerInfo, *lockedbuffer.Buffer) {
 	t.Helper()
 	common := properties{"consumerID": "app", kind: "app"}
-	first := pubsub.WithDefaults(before, common)
+	first := broker.WithDefaults(before, common)
 	old, stream := start(t, first)
 	info := func() *natsjetstream.ConsumerInfo {
 		all := stream.ListConsumers(t.Context()).Info()
@@ -46,7 +46,7 @@ func change(t *testing.T, kind string, before, after properties) (contrib.PubSub
 	log := new(lockedbuffer.Buffer)
 	d := jetstream.New(telemetry.ForDriver(slog.New(slog.NewTextHandler(log, nil))))
 	common["natsURL"] = first["natsURL"]
-	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: pubsub.WithDefaults(after, common)}}))
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: broker.WithDefaults(after, common)}}))
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d, info, log
 }
@@ -75,7 +75,7 @@ func TestChangedSettingsKeepTheConsumer(t *testing.T) {
 				continue
 			}
 			t.Run(name+" with "+kind, func(t *testing.T) {
-				d, info, log := change(t, kind, tt.before, pubsub.WithDefaults(tt.after, properties{"ackWait": "77s"}))
+				d, info, log := change(t, kind, tt.before, broker.WithDefaults(tt.after, properties{"ackWait": "77s"}))
 				next, _ := subscribe(t, d, false)
 				require.NoError(t, requireNext(t, next, "waiting").Acknowledge())
 				eventually.True(t, func() bool { return info().AckFloor.Stream == 2 }, "the server has the acknowledgment")
@@ -97,7 +97,7 @@ func TestAConsumerWithoutAcknowledgmentsIsNotUsedForSafeDelivery(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"consumerID", "durableName"} {
 		d, info, _ := change(t, kind, properties{"ackPolicy": "none"}, nil)
-		_, _, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "a"}, false)
+		_, _, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "a"}, false)
 		require.ErrorContains(t, err, "delete the consumer after you set deliverPolicy to sequence and startSequence to 2")
 		require.EqualValues(t, 1, info().NumPending)
 	}
@@ -106,7 +106,7 @@ func TestAConsumerWithoutAcknowledgmentsIsNotUsedForSafeDelivery(t *testing.T) {
 func TestADurableNameStaysWithItsTopic(t *testing.T) {
 	t.Parallel()
 	d, info, _ := change(t, "durableName", nil, properties{"ackWait": "77s"})
-	_, _, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "b"}, false)
+	_, _, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "b"}, false)
 	require.ErrorContains(t, err, "the consumer app is for the topic a")
 	require.Equal(t, "a", info().Config.FilterSubject)
 }

@@ -16,7 +16,7 @@ import (
 	natsjetstream "github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/jetstream"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/natstest"
@@ -26,7 +26,7 @@ import (
 func open(t *testing.T, address string, settings map[string]string) contrib.PubSub {
 	t.Helper()
 	d := jetstream.New(logger.NewLogger(t.Name()))
-	settings = pubsub.WithDefaults(settings, map[string]string{"natsURL": address, "consumerID": "app"})
+	settings = broker.WithDefaults(settings, map[string]string{"natsURL": address, "consumerID": "app"})
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}}))
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d
@@ -74,7 +74,7 @@ func TestSettingsReachTheConsumer(t *testing.T) {
 				continue
 			}
 			name := strings.ToLower(setting) + strconv.Itoa(i)
-			_, end := subscribe(t, open(t, server["natsURL"], pubsub.WithDefaults(tt.settings, map[string]string{setting: name})), false)
+			_, end := subscribe(t, open(t, server["natsURL"], broker.WithDefaults(tt.settings, map[string]string{setting: name})), false)
 			end()
 			var got fields
 			for info := range stream.ListConsumers(t.Context()).Info() {
@@ -90,7 +90,7 @@ func TestSettingsReachTheConsumer(t *testing.T) {
 		}
 	}
 	d := open(t, server["natsURL"], map[string]string{"streamName": "other"})
-	_, _, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "a"}, false)
+	_, _, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "a"}, false)
 	require.ErrorIs(t, err, natsjetstream.ErrStreamNotFound)
 }
 
@@ -104,7 +104,7 @@ func TestSubjectsOfTheAPI(t *testing.T) {
 			d := open(t, address, map[string]string{tt[0]: tt[1], "streamName": "events", "durableName": durable})
 			result := make(chan error)
 			go func() {
-				_, _, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "a"}, false)
+				_, _, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "a"}, false)
 				result <- err
 			}()
 			request, err := requests.NextMsg(patience)
@@ -121,7 +121,7 @@ func TestConcurrency(t *testing.T) {
 	address := natstest.JetStream(t, "a")
 	for _, setting := range []string{"concurrency", "concurrencyMode"} {
 		for mode, want := range map[string]int{"": 10, "single": 1, "parallel": 100} {
-			require.Equal(t, want, open(t, address, map[string]string{setting: mode}).(pubsub.Declarer).Behaviour().Parallel, setting, mode)
+			require.Equal(t, want, open(t, address, map[string]string{setting: mode}).(broker.Declarer).Behaviour().Parallel, setting, mode)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func TestRequestsForEvents(t *testing.T) {
 	publish(t, d, "x")
 	req := contrib.SubscribeRequest{Topic: "a", BulkSubscribeConfig: contrib.BulkSubscribeConfig{MaxMessagesCount: 100}}
 	ctx, cancel := context.WithCancel(t.Context())
-	events, end, err := d.(pubsub.Receiver).Receive(ctx, req, false)
+	events, end, err := d.(broker.Receiver).Receive(ctx, req, false)
 	require.NoError(t, err)
 	defer end()
 	defer cancel()
@@ -159,7 +159,7 @@ func TestRateLimit(t *testing.T) {
 		publish(t, d, strings.Repeat("x", 900<<10))
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	events, end, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "a"}, false)
+	events, end, err := d.(broker.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "a"}, false)
 	require.NoError(t, err)
 	defer end()
 	defer cancel()

@@ -12,14 +12,15 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // maxRemembered is how many postponed events a session can name, which the server does not do.
 const maxRemembered = 100_000
 
-var _ pubsub.Inspector = (*driver)(nil)
+var _ broker.Inspector = (*driver)(nil)
 
 // stream returns the stream that has a topic.
 func (d *driver) stream(ctx context.Context, topic string) (s jetstream.Stream, err error) {
@@ -33,8 +34,8 @@ func (d *driver) stream(ctx context.Context, topic string) (s jetstream.Stream, 
 	return d.js.Stream(ctx, name)
 }
 
-// Subscribers implements pubsub.Inspector.
-func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Subscriber, err error) {
+// Subscribers implements broker.Inspector.
+func (d *driver) Subscribers(ctx context.Context, topic string) (all []broker.Subscriber, err error) {
 	if !d.conn.IsConnected() {
 		return nil, errDisconnected
 	}
@@ -59,7 +60,7 @@ func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Su
 			app := appOf(&info.Config)
 			wanted := topic == "" || topic == info.Config.FilterSubject
 			if app != "" && wanted {
-				all = append(all, pubsub.Subscriber{Topic: info.Config.FilterSubject, Consumer: app})
+				all = append(all, broker.Subscriber{Topic: info.Config.FilterSubject, Consumer: app})
 			}
 		}
 		if err := list.Err(); err != nil {
@@ -87,7 +88,7 @@ func appOf(c *jetstream.ConsumerConfig) string {
 }
 
 // subscriber returns the consumer of a subscriber, with its current numbers.
-func (d *driver) subscriber(ctx context.Context, s pubsub.Subscriber) (jetstream.Stream, jetstream.Consumer, error) {
+func (d *driver) subscriber(ctx context.Context, s broker.Subscriber) (jetstream.Stream, jetstream.Consumer, error) {
 	if s.Consumer == d.app && !d.settings.isForPull() {
 		return nil, nil, errors.New("the events of a consumer with a durableName or a queueGroupName cannot be shown or purged; remove these settings, or use the tools of NATS")
 	}
@@ -106,8 +107,8 @@ func (d *driver) subscriber(ctx context.Context, s pubsub.Subscriber) (jetstream
 	return stream, consumer, err
 }
 
-// Backlog implements pubsub.Inspector.
-func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Count, error) {
+// Backlog implements broker.Inspector.
+func (d *driver) Backlog(ctx context.Context, s broker.Subscriber) (topicapi.Count, error) {
 	stream, consumer, err := d.subscriber(ctx, s)
 	if err != nil {
 		return topicapi.Count{}, err
@@ -115,7 +116,7 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Cou
 	info := consumer.CachedInfo()
 	count := topicapi.Count{Events: int64(info.NumPending) + int64(info.NumAckPending)}
 	if count.Events > 0 {
-		var first *pubsub.Stored
+		var first *broker.Stored
 		first, err = next(ctx, stream, s.Topic, ackFloor(info))
 		if first != nil {
 			count.Oldest = first.Time
@@ -133,7 +134,7 @@ func ackFloor(info *jetstream.ConsumerInfo) uint64 {
 }
 
 // next returns the first event of a topic after a number, or nil.
-func next(ctx context.Context, stream jetstream.Stream, topic string, after uint64) (*pubsub.Stored, error) {
+func next(ctx context.Context, stream jetstream.Stream, topic string, after uint64) (*broker.Stored, error) {
 	m, err := stream.GetMsg(ctx, after+1, jetstream.WithGetMsgSubject(topic))
 	if errors.Is(err, jetstream.ErrMsgNotFound) {
 		return nil, nil
@@ -142,20 +143,20 @@ func next(ctx context.Context, stream jetstream.Stream, topic string, after uint
 		return nil, err
 	}
 	message := newMessage(m.Subject, m.Data, m.Header)
-	if origin := m.Header.Get(pubsub.OriginKey); origin != "" {
-		message.Metadata[pubsub.OriginKey] = origin
+	if origin := m.Header.Get(envelope.OriginKey); origin != "" {
+		message.Metadata[envelope.OriginKey] = origin
 	}
-	return &pubsub.Stored{
-		Delivery: pubsub.Delivery{NewMessage: message, ID: deliveryID(m.Sequence, m.Time)}, Position: pubsub.Position{Major: m.Sequence}, Time: m.Time.UTC(),
+	return &broker.Stored{
+		Delivery: broker.Delivery{NewMessage: message, ID: deliveryID(m.Sequence, m.Time)}, Position: broker.Position{Major: m.Sequence}, Time: m.Time.UTC(),
 	}, nil
 }
 
-// Stored implements pubsub.Inspector.
-func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
-	return func(yield func(*pubsub.Stored, error) bool) {
+// Stored implements broker.Inspector.
+func (d *driver) Stored(ctx context.Context, topic string, after broker.Position) iter.Seq2[*broker.Stored, error] {
+	return func(yield func(*broker.Stored, error) bool) {
 		stream, err := d.stream(ctx, topic)
 		for err == nil {
-			var e *pubsub.Stored
+			var e *broker.Stored
 			e, err = next(ctx, stream, topic, after.Major)
 			if err != nil {
 				break
@@ -172,10 +173,10 @@ func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position
 	}
 }
 
-// Waiting implements pubsub.Inspector. Of the delivered events, the server says only how many are not acknowledged,
+// Waiting implements broker.Inspector. Of the delivered events, the server says only how many are not acknowledged,
 // and which is the first. The others are known if this sidecar has had them all.
-func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
-	return func(yield func(*pubsub.Stored, error) bool) {
+func (d *driver) Waiting(ctx context.Context, s broker.Subscriber, after broker.Position) iter.Seq2[*broker.Stored, error] {
+	return func(yield func(*broker.Stored, error) bool) {
 		stream, consumer, err := d.subscriber(ctx, s)
 		if err != nil {
 			yield(nil, err)
@@ -195,7 +196,7 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 			} else if len(known) == info.NumAckPending {
 				at = max(at, delivered)
 			}
-			var e *pubsub.Stored
+			var e *broker.Stored
 			e, err = next(ctx, stream, s.Topic, at)
 			if err != nil {
 				break
@@ -215,7 +216,7 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 }
 
 // unsettled returns, by number, the subjects for responses about the events that this sidecar has or has postponed.
-func (d *driver) unsettled(of pubsub.Subscriber) map[uint64]string {
+func (d *driver) unsettled(of broker.Subscriber) map[uint64]string {
 	all := make(map[uint64]string)
 	for key := range d.sessions.Range {
 		if s := key.(*session); s.topic == of.Topic && d.app == of.Consumer {
@@ -230,9 +231,9 @@ func (d *driver) unsettled(of pubsub.Subscriber) map[uint64]string {
 	return all
 }
 
-// Purge implements pubsub.Inspector.
+// Purge implements broker.Inspector.
 func (d *driver) Purge(ctx context.Context, topic string) error {
-	s := pubsub.Subscriber{Topic: topic, Consumer: d.app}
+	s := broker.Subscriber{Topic: topic, Consumer: d.app}
 	stream, consumer, err := d.subscriber(ctx, s)
 	if err != nil {
 		return err
@@ -266,8 +267,8 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 	return err
 }
 
-// Unsubscribe implements pubsub.Inspector.
-func (d *driver) Unsubscribe(ctx context.Context, s pubsub.Subscriber) error {
+// Unsubscribe implements broker.Inspector.
+func (d *driver) Unsubscribe(ctx context.Context, s broker.Subscriber) error {
 	stream, consumer, err := d.subscriber(ctx, s)
 	if err != nil {
 		return err
@@ -302,7 +303,7 @@ const noteField = "note"
 
 func noteConsumer(topic, name string) string { return "replayed_" + hash(topic, name) }
 
-// Note implements pubsub.Inspector.
+// Note implements broker.Inspector.
 func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
 	stream, err := d.stream(ctx, topic)
 	if err != nil {
@@ -318,7 +319,7 @@ func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
 	return consumer.CachedInfo().Config.Metadata[noteField], nil
 }
 
-// SetNote implements pubsub.Inspector.
+// SetNote implements broker.Inspector.
 func (d *driver) SetNote(ctx context.Context, topic, name, text string) error {
 	stream, err := d.stream(ctx, topic)
 	if err != nil {

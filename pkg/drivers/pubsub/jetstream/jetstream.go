@@ -22,7 +22,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/natsconn"
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
@@ -57,7 +56,7 @@ func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
 func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
-	d.app = pubsub.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
+	d.app = broker.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
 	d.settings, err = decode(m.Properties)
 	if err != nil {
 		return err
@@ -112,12 +111,12 @@ func (d *driver) GetComponentMetadata() metadata.MetadataMap {
 	return library.NewJetStream(d.log).(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
 }
 
-// Behaviour implements pubsub.Declarer.
-func (d *driver) Behaviour() pubsub.Behaviour {
+// Behaviour implements broker.Declarer.
+func (d *driver) Behaviour() broker.Behaviour {
 	s := &d.settings
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, IgnoresKnownIDs: true, KeepsOrder: true, Parallel: batch, CheckTopic: s.checkTopic, Matches: topicapi.Matches}
+	b := broker.Behaviour{Redelivery: broker.Counted, IgnoresKnownIDs: true, KeepsOrder: true, Parallel: batch, CheckTopic: s.checkTopic, Matches: topicapi.Matches}
 	b.ReportsWildcard = true
-	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
+	b.Broadcast = func(req contrib.SubscribeRequest) broker.Tail { return &tail{driver: d, req: req} }
 	b.CheckMetadata = func(metadata map[string]string) error {
 		_, err := pack(metadata)
 		return err
@@ -136,19 +135,19 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 	}
 	switch {
 	case !s.isForPull():
-		b.Redelivery = pubsub.Uncounted
+		b.Redelivery = broker.Uncounted
 		if s.mode() != contrib.Parallel {
 			b.Window = 1
 			b.WindowReason = namedConsumer
 		}
 	case s.AckPolicy == "none":
-		b.Redelivery = pubsub.Never
+		b.Redelivery = broker.Never
 	case s.AckPolicy == "all":
-		b.Redelivery = pubsub.Never
+		b.Redelivery = broker.Never
 		b.Window = 1
 		b.WindowReason = "with the ackPolicy all, a later event would acknowledge a slow or failed one"
 	case !s.countsDeliveries():
-		b.Redelivery = pubsub.Uncounted
+		b.Redelivery = broker.Uncounted
 	}
 	if b.Window == 0 && s.isForPull() && s.AckPolicy != "none" && s.MaxAckPending > 0 {
 		b.Window = s.MaxAckPending
@@ -164,8 +163,8 @@ func hash(parts ...string) string {
 	return fmt.Sprintf("%x", sum[:16])
 }
 
-// Receive implements pubsub.Receiver.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Receiver.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	if d.settings.isForPull() {
 		s, err := d.newSession(ctx, req)
 		if err != nil {
@@ -174,7 +173,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		return s.events(ctx, ordered), s.end, nil
 	}
 	var endPush func()
-	events, unsubscribe, err := pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) (err error) {
+	events, unsubscribe, err := broker.Pull(ctx, func(ctx context.Context, handler contrib.Handler) (err error) {
 		endPush, err = d.subscribeToPush(ctx, req.Topic, ordered, handler)
 		return err
 	})

@@ -17,7 +17,7 @@ import (
 	natsjetstream "github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/jetstream"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/natstest"
@@ -48,10 +48,10 @@ func publish(t *testing.T, d contrib.PubSub, data string) {
 }
 
 // subscribe returns a function that waits for the next event of the topic a, or for the error that ends them.
-func subscribe(t *testing.T, d contrib.PubSub, ordered bool) (next func() (*pubsub.Delivery, error), end func()) {
+func subscribe(t *testing.T, d contrib.PubSub, ordered bool) (next func() (*broker.Delivery, error), end func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	events, unsubscribe, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "a"}, ordered)
+	events, unsubscribe, err := d.(broker.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "a"}, ordered)
 	require.NoError(t, err)
 	pull, stop := iter.Pull2(events)
 	end = sync.OnceFunc(func() {
@@ -60,14 +60,14 @@ func subscribe(t *testing.T, d contrib.PubSub, ordered bool) (next func() (*pubs
 		unsubscribe()
 	})
 	t.Cleanup(end)
-	return func() (*pubsub.Delivery, error) {
+	return func() (*broker.Delivery, error) {
 		event, err, ok := pull()
 		require.True(t, ok, "no event arrives")
 		return event, err
 	}, end
 }
 
-func requireNext(t *testing.T, next func() (*pubsub.Delivery, error), want string) *pubsub.Delivery {
+func requireNext(t *testing.T, next func() (*broker.Delivery, error), want string) *broker.Delivery {
 	t.Helper()
 	event, err := next()
 	require.NoError(t, err)
@@ -193,8 +193,8 @@ func TestNamesOfConsumers(t *testing.T) {
 	for _, pair := range pairs {
 		d := jetstream.New(logger.NewLogger(t.Name()))
 		require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"natsURL": address, "consumerID": pair[0]}}}))
-		require.NoError(t, d.(pubsub.Declarer).Behaviour().CheckTopic(pair[1], true))
-		_, end, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: pair[1]}, false)
+		require.NoError(t, d.(broker.Declarer).Behaviour().CheckTopic(pair[1], true))
+		_, end, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: pair[1]}, false)
 		require.NoError(t, err, pair)
 		end()
 		require.NoError(t, d.Close())
@@ -219,12 +219,12 @@ func TestWildcardCharactersInNames(t *testing.T) {
 	settings := map[string]string{"natsURL": natstest.JetStream(t, "t.>"), "consumerID": "app"}
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}}))
 	defer d.Close()
-	check := d.(pubsub.Declarer).Behaviour().CheckTopic
+	check := d.(broker.Declarer).Behaviour().CheckTopic
 	for topic, works := range map[string]bool{"t.a*b": true, "t.*a": true, "t.a>": true, "t.a>b": false, "t.>a": false, "t.a>.b": false, "t.a>>": false} {
 		require.NoError(t, check(topic, false), topic)
 		require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: topic, Data: []byte("x")}), topic)
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		events, end, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: topic}, false)
+		events, end, err := d.(broker.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: topic}, false)
 		if works {
 			require.NoError(t, check(topic, true), topic)
 			require.NoError(t, err, topic)

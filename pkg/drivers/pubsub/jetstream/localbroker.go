@@ -9,7 +9,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
@@ -75,8 +74,8 @@ func isFull(err error) bool {
 	return ok && refusal.ErrorCode == storeFailed && refusal.Description == "maximum bytes exceeded"
 }
 
-// Release implements pubsub.Inspector.
-func (d *driver) Release(ctx context.Context, _ string, at pubsub.Position) error {
+// Release implements broker.Inspector.
+func (d *driver) Release(ctx context.Context, _ string, at broker.Position) error {
 	if !d.isLocal {
 		return nil
 	}

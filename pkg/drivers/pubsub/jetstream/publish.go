@@ -12,7 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
@@ -58,21 +59,21 @@ func (d *driver) newOutgoing(ctx context.Context, topic string, data []byte, met
 	if err == nil && event.ID != "" && event.SpecVersion != "" {
 		// The topics of a stream share their IDs, and a header cannot have all characters.
 		parts := []string{topic, event.Source, event.ID, string(event.Type), string(event.Subject), string(event.Data), string(event.Binary)}
-		if by := pubsub.FailedBy(metadata); by != "" {
+		if by := envelope.FailedBy(metadata); by != "" {
 			parts = append(parts, by)
 		}
-		if era := pubsub.Era(ctx); era != "" {
+		if era := broker.Era(ctx); era != "" {
 			parts = append(parts, era)
 		}
 		m.Header.Set(jetstream.MsgIDHeader, hash(parts...))
 	}
-	for _, name := range pubsub.ContextHeaders {
+	for _, name := range envelope.ContextHeaders {
 		if value := metadata[name]; value != "" && len(value) <= maxHeader {
 			m.Header.Set(name, value)
 		}
 	}
-	if origin := metadata[pubsub.OriginKey]; origin != "" && len(origin) <= 2*maxHeader {
-		m.Header.Set(pubsub.OriginKey, origin)
+	if origin := metadata[envelope.OriginKey]; origin != "" && len(origin) <= 2*maxHeader {
+		m.Header.Set(envelope.OriginKey, origin)
 	}
 	packed, err := pack(metadata)
 	if err != nil { // the block refuses such a publish, unless the event was stored before
@@ -85,7 +86,7 @@ func (d *driver) newOutgoing(ctx context.Context, topic string, data []byte, met
 }
 
 // notPacked is the metadata that has a header of its own, or is the subject.
-var notPacked = append([]string{pubsub.OriginKey, events.TopicKey}, pubsub.ContextHeaders...)
+var notPacked = append([]string{envelope.OriginKey, events.TopicKey}, envelope.ContextHeaders...)
 
 func pack(metadata map[string]string) (string, error) {
 	return events.PackMetadata(metadata, notPacked...)
@@ -100,8 +101,8 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	ctx, cancel := d.whileStoring(ctx)
 	defer cancel()
 	ack, err := d.js.PublishMsg(ctx, m.Msg)
-	if errors.Is(err, nats.ErrMaxPayload) && m.Header.Get(pubsub.OriginKey) != "" { // the dead letter matters more
-		m.Header.Del(pubsub.OriginKey)
+	if errors.Is(err, nats.ErrMaxPayload) && m.Header.Get(envelope.OriginKey) != "" { // the dead letter matters more
+		m.Header.Del(envelope.OriginKey)
 		ack, err = d.js.PublishMsg(ctx, m.Msg)
 	}
 	if errors.Is(err, context.Canceled) {

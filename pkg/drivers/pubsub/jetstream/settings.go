@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -52,9 +52,9 @@ type settings struct {
 }
 
 func decode(properties map[string]string) (s settings, err error) {
-	if list := pubsub.Setting(properties, "backOff"); list != "" { // Dapr's example has brackets
+	if list := broker.Setting(properties, "backOff"); list != "" { // Dapr's example has brackets
 		properties = maps.Clone(properties)
-		pubsub.Replace(properties, "backOff", strings.Trim(list, "[]"))
+		broker.Replace(properties, "backOff", strings.Trim(list, "[]"))
 	}
 	if err := kitmetadata.DecodeMetadata(properties, &s); err != nil {
 		return s, err
@@ -70,7 +70,7 @@ func decode(properties map[string]string) (s settings, err error) {
 	case !known:
 		err = fmt.Errorf("deliverPolicy is %q: use all, last, new, sequence or time", s.DeliverPolicy)
 	default:
-		_, err = contrib.Concurrency(map[string]string{contrib.ConcurrencyKey: pubsub.Setting(properties, contrib.ConcurrencyKey)})
+		_, err = contrib.Concurrency(map[string]string{contrib.ConcurrencyKey: broker.Setting(properties, contrib.ConcurrencyKey)})
 	}
 	return s, err
 }

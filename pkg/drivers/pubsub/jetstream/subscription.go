@@ -16,7 +16,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -104,8 +105,8 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 	return s, nil
 }
 
-func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.Delivery, error] {
-	return func(yield func(*pubsub.Delivery, error) bool) {
+func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*broker.Delivery, error] {
+	return func(yield func(*broker.Delivery, error) bool) {
 		connected, cancel := s.whileConnected(ctx) // the next session finds the events that were on their way
 		defer cancel()
 		send := func(events iter.Seq[*held]) bool {
@@ -220,7 +221,7 @@ func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
 
 // held is an event that the session has.
 type held struct {
-	pubsub.Delivery
+	broker.Delivery
 	number uint64
 }
 
@@ -270,7 +271,7 @@ func (s *session) take(m jetstream.Msg) *held {
 		delete(s.held, number)
 		return respond()
 	}
-	event := &held{number: number, Delivery: pubsub.Delivery{
+	event := &held{number: number, Delivery: broker.Delivery{
 		NewMessage: newMessage(m.Subject(), m.Data(), m.Headers()), ID: deliveryID(number, about.Timestamp),
 		Acknowledge: func() error { return settle(m.Ack) },
 		Postpone: func(pause time.Duration) error {
@@ -306,7 +307,7 @@ func (d *driver) warnIfGivenUp(limit int, topic string, number, deliveries uint6
 func newMessage(subject string, data []byte, header nats.Header) *contrib.NewMessage {
 	message := &contrib.NewMessage{Topic: subject, Data: data, Metadata: events.UnpackMetadata(header.Get(events.PackedHeader))}
 	message.Metadata[events.TopicKey] = subject
-	for _, name := range pubsub.ContextHeaders {
+	for _, name := range envelope.ContextHeaders {
 		if value := header.Get(name); value != "" {
 			message.Metadata[name] = value
 		}

@@ -13,7 +13,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -44,14 +44,14 @@ type mark struct {
 	stored time.Time
 }
 
-// Receive implements pubsub.Tail.
-func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Tail.
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	connected, cancel := t.driver.whileConnected(ctx)
 	if err := t.replaceConsumer(connected); err != nil {
 		cancel()
 		return nil, nil, err
 	}
-	events = func(yield func(*pubsub.Delivery, error) bool) {
+	events = func(yield func(*broker.Delivery, error) bool) {
 		err := t.follow(connected, yield)
 		if err != nil && ctx.Err() == nil {
 			yield(nil, cmp.Or(context.Cause(connected), err))
@@ -64,7 +64,7 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, 
 }
 
 // follow passes events on until yield returns false, or until an error that a new consumer does not cure.
-func (t *tail) follow(ctx context.Context, yield func(*pubsub.Delivery, error) bool) error {
+func (t *tail) follow(ctx context.Context, yield func(*broker.Delivery, error) bool) error {
 	for replaced := false; ctx.Err() == nil; {
 		stopped, err := t.fetch(ctx, yield)
 		failsAgain := replaced && t.delivered == 0
@@ -86,7 +86,7 @@ func (t *tail) follow(ctx context.Context, yield func(*pubsub.Delivery, error) b
 }
 
 // fetch passes on the events of one request. stopped says that yield has returned false.
-func (t *tail) fetch(ctx context.Context, yield func(*pubsub.Delivery, error) bool) (stopped bool, err error) {
+func (t *tail) fetch(ctx context.Context, yield func(*broker.Delivery, error) bool) (stopped bool, err error) {
 	memory := eventmemory.Of(ctx)
 	most := min(max(t.req.BulkSubscribeConfig.MaxMessagesCount, batch), maxBatch)
 	count, done, err := memory.Reserve(ctx, memory.Window(most))
@@ -109,7 +109,7 @@ func (t *tail) fetch(ctx context.Context, yield func(*pubsub.Delivery, error) bo
 		t.delivered++
 		memory.Arrived(len(m.Data()))
 		at := &mark{about.Sequence.Stream, about.Timestamp}
-		more := yield(&pubsub.Delivery{NewMessage: newMessage(m.Subject(), m.Data(), m.Headers()), ID: deliveryID(at.number, at.stored)}, nil)
+		more := yield(&broker.Delivery{NewMessage: newMessage(m.Subject(), m.Data(), m.Headers()), ID: deliveryID(at.number, at.stored)}, nil)
 		t.passed.Store(at) // Unsettled must count the event until the sidecar does.
 		if !more {
 			return true, nil
@@ -195,7 +195,7 @@ func (t *tail) deleteConsumer(ctx context.Context) {
 	t.consumer = nil
 }
 
-// Unsettled implements pubsub.Unsettler. It returns 1 for any number of events that the tail has not passed on.
+// Unsettled implements broker.Unsettler. It returns 1 for any number of events that the tail has not passed on.
 func (t *tail) Unsettled(ctx context.Context, topic string) (int, error) {
 	stream, err := t.driver.stream(ctx, topic)
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	natsjetstream "github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // follow begins a broadcast of the topic a. expect waits for its next event.
-func follow(t *testing.T, d contrib.PubSub) (tail pubsub.Tail, expect func(data string)) {
+func follow(t *testing.T, d contrib.PubSub) (tail broker.Tail, expect func(data string)) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	timeout := time.AfterFunc(patience, cancel)
-	tail = d.(pubsub.Declarer).Behaviour().Broadcast(contrib.SubscribeRequest{Topic: "a"})
+	tail = d.(broker.Declarer).Behaviour().Broadcast(contrib.SubscribeRequest{Topic: "a"})
 	events, end, err := tail.Receive(ctx)
 	require.NoError(t, err)
 	pull, stop := iter.Pull2(events)
@@ -47,7 +47,7 @@ func TestABroadcastOutlivesItsConsumerAndItsStream(t *testing.T) {
 	publish(t, d, "old")
 	tail, expect := follow(t, d)
 	unsettled := func() int {
-		count, err := tail.(pubsub.Unsettler).Unsettled(t.Context(), "a")
+		count, err := tail.(broker.Unsettler).Unsettled(t.Context(), "a")
 		require.NoError(t, err)
 		return count
 	}

@@ -6,10 +6,10 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
-var _ pubsub.Unsettler = (*driver)(nil)
+var _ broker.Unsettler = (*driver)(nil)
 
 // consumerRef names the app's consumer of a topic.
 type consumerRef struct {
@@ -17,7 +17,7 @@ type consumerRef struct {
 	consumer string
 }
 
-// Unsettled implements pubsub.Unsettler. It returns 0 for push consumers.
+// Unsettled implements broker.Unsettler. It returns 0 for push consumers.
 func (d *driver) Unsettled(ctx context.Context, topic string) (int, error) {
 	if !d.settings.isForPull() {
 		return 0, nil

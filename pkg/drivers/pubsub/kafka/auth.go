@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
 
@@ -67,7 +67,7 @@ func authentication(ctx context.Context, s *settings, log logger.Logger) (*tls.C
 
 // authType returns that setting, or the type that the deprecated authRequired stands for.
 func (s *settings) authType(log logger.Logger) (string, error) {
-	deprecated := block.Setting(s.given, "authRequired")
+	deprecated := broker.Setting(s.given, "authRequired")
 	if s.AuthType != "" || deprecated == "" {
 		return s.AuthType, nil
 	}
@@ -86,7 +86,7 @@ func (s *settings) authType(log logger.Logger) (string, error) {
 // needs returns an error if one of the settings is missing.
 func (s *settings) needs(authType string, names ...string) error {
 	for _, name := range names {
-		if block.Setting(s.given, name) == "" {
+		if broker.Setting(s.given, name) == "" {
 			return fmt.Errorf("authType %s needs the setting %s", authType, name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	bindingblock "github.com/hyperdapr/dapr/pkg/blocks/binding"
-	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
 type binding struct {
@@ -33,8 +33,8 @@ func NewBinding(l logger.Logger) bindings.InputOutputBinding {
 // Init connects to the brokers. Unless the settings say otherwise, an event is repeated until the app has processed it.
 func (d *binding) Init(ctx context.Context, m bindings.Metadata) error {
 	d.publishTopic = m.Properties["publishTopic"]
-	d.topics = splitList(block.Setting(m.Properties, "topics"))
-	return d.open(ctx, block.WithDefaults(m.Properties, map[string]string{"backOffMaxElapsedTime": "0s"}))
+	d.topics = splitList(broker.Setting(m.Properties, "topics"))
+	return d.open(ctx, broker.WithDefaults(m.Properties, map[string]string{"backOffMaxElapsedTime": "0s"}))
 }
 
 // Operations implements bindings.OutputBinding.
@@ -57,7 +57,7 @@ func (d *binding) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bin
 
 // ContentTypeOf returns the header content-type that a call gives its record.
 func (*binding) ContentTypeOf(req *bindings.InvokeRequest) string {
-	return block.Setting(req.Metadata, "content-type")
+	return broker.Setting(req.Metadata, "content-type")
 }
 
 // KeepsUnreadEvents implements the block's Durable. Other replicas get a partition only if this one leaves the group.

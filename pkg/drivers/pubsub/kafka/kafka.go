@@ -22,7 +22,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
@@ -109,7 +109,7 @@ func (d *pubSub) BulkPublish(ctx context.Context, req *pubsub.BulkPublishRequest
 	var records []*kgo.Record
 	var ids []string
 	for _, e := range req.Entries {
-		options := block.WithDefaults(req.Metadata, nil)
+		options := broker.WithDefaults(req.Metadata, nil)
 		maps.Copy(options, e.Metadata)
 		record, err := d.codec.encode(req.Topic, e.Event, options)
 		if err != nil {
@@ -166,8 +166,8 @@ func (d *pubSub) BulkSubscribe(ctx context.Context, req pubsub.SubscribeRequest,
 }
 
 // Behaviour implements the block's Declarer.
-func (d *pubSub) Behaviour() block.Behaviour {
-	return block.Behaviour{
+func (d *pubSub) Behaviour() broker.Behaviour {
+	return broker.Behaviour{
 		Durable: true, KeepsOrder: true, CheckTopic: checkTopic, Window: 1,
 		MaxSize: func() int { return d.settings.MaxMessageBytes }, MessageID: messageID,
 		Broadcast:    d.newTail,

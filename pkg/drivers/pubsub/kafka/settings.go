@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
 // settings holds the parsed metadata. docs/reference/settings.md explains the exported fields; the others are derived from them.
@@ -103,15 +103,15 @@ func settingNames() (names metadata.MetadataMap) {
 }
 
 func readSettings(properties map[string]string, log logger.Logger) (*settings, error) {
-	given := block.WithDefaults(properties, nil)
+	given := broker.WithDefaults(properties, nil)
 	maps.DeleteFunc(given, func(_, value string) bool { return value == "" })
 	// Unlike the other durations, this one is in milliseconds if it has no unit.
-	if n, err := strconv.ParseUint(block.Setting(given, "consumeRetryInterval"), 10, 32); err == nil {
-		block.Replace(given, "consumeRetryInterval", fmt.Sprint(n, "ms"))
+	if n, err := strconv.ParseUint(broker.Setting(given, "consumeRetryInterval"), 10, 32); err == nil {
+		broker.Replace(given, "consumeRetryInterval", fmt.Sprint(n, "ms"))
 	}
 	s := &settings{
 		ClientID:            "sarama", // the quotas of a cluster may name it
-		ConsumerGroup:       block.Setting(given, pubsub.RuntimeConsumerIDKey),
+		ConsumerGroup:       broker.Setting(given, pubsub.RuntimeConsumerIDKey),
 		ConsumeRetryEnabled: true, ChannelBufferSize: 256, RetryMax: 5, SchemaCaching: true, LatestSchemaTTL: 5 * time.Minute,
 		given: given,
 	}

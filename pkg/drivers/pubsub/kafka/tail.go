@@ -10,7 +10,7 @@ import (
 	"github.com/dapr/components-contrib/pubsub"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
 // tail reads all partitions of a topic through a receiver of its own, which joins no group and commits nothing.
@@ -21,12 +21,12 @@ type tail struct {
 	memory *memory
 }
 
-func (d *pubSub) newTail(req pubsub.SubscribeRequest) block.Tail {
+func (d *pubSub) newTail(req pubsub.SubscribeRequest) broker.Tail {
 	return &tail{driver: &d.driver, req: req}
 }
 
 // Receive implements the block's Tail.
-func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*block.Delivery, error], end func(), err error) {
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	d := t.driver
 	own := *d.settings
 	own.groupless = true
@@ -50,11 +50,11 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*block.Delivery, e
 	}, nil
 }
 
-func (t *tail) pull(ctx context.Context, from *pubSub) (events iter.Seq2[*block.Delivery, error], end func(), err error) {
+func (t *tail) pull(ctx context.Context, from *pubSub) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	if t.req.BulkSubscribeConfig.MaxMessagesCount > 0 {
-		return block.PullBatches(ctx, func(ctx context.Context, h pubsub.BulkHandler) error { return from.BulkSubscribe(ctx, t.req, h) })
+		return broker.PullBatches(ctx, func(ctx context.Context, h pubsub.BulkHandler) error { return from.BulkSubscribe(ctx, t.req, h) })
 	}
-	return block.Pull(ctx, func(ctx context.Context, h pubsub.Handler) error { return from.Subscribe(ctx, t.req, h) })
+	return broker.Pull(ctx, func(ctx context.Context, h pubsub.Handler) error { return from.Subscribe(ctx, t.req, h) })
 }
 
 // beginAtEnd remembers the end of each partition as its position. A partition whose leader does not respond later begins

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	block "github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -19,7 +19,7 @@ func TestABroadcastReadsAllPartitionsWithoutAGroup(t *testing.T) {
 	s.write("orders", 0, "old")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*eventually.Limit)
 	defer cancel()
-	events, end, err := s.open(nil).Closer.(block.Declarer).Behaviour().Broadcast(pubsub.SubscribeRequest{Topic: "orders"}).Receive(ctx)
+	events, end, err := s.open(nil).Closer.(broker.Declarer).Behaviour().Broadcast(pubsub.SubscribeRequest{Topic: "orders"}).Receive(ctx)
 	require.NoError(t, err)
 	expect := func(partition int32, data string) {
 		s.write("orders", partition, data)

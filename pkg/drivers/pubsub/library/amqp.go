@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
@@ -29,12 +29,12 @@ func NewAMQP(l logger.Logger) contrib.PubSub {
 	return description.Wrap(func(l logger.Logger) contrib.PubSub { return &amqpDriver{log: l} })(l)
 }
 
-func amqpBehaviour(settings map[string]string) pubsub.Behaviour {
+func amqpBehaviour(settings map[string]string) broker.Behaviour {
 	name := rule(`^[^[:cntrl:]]{1,250}$`, "", "a topic in AMQP has at most 250 characters and no control character")
-	protected := pubsub.Setting(settings, "protectedTopics") != ""
+	protected := broker.Setting(settings, "protectedTopics") != ""
 	var s amqpSettings
 	_ = kitmetadata.DecodeMetadata(settings, &s) // Init reports the error
-	return pubsub.Behaviour{
+	return broker.Behaviour{
 		KeepsOrder: true, Window: 1, WindowReason: "an event fails or is slow, and the driver delivers one event at a time; a deadLetterTopic avoids this",
 		CheckTopic: func(topic string, subscribe bool) error {
 			ambiguous := strings.ContainsAny(topic, ":*#>") || s.isAddress(topic)

@@ -8,13 +8,13 @@ import (
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
 // batcher publishes several entries with the client of an open driver that has no bulk publish of its own. It is safe
 // for concurrent use.
 type batcher interface {
-	// batchLen is pubsub.Behaviour.BatchLen.
+	// batchLen is broker.Behaviour.BatchLen.
 	batchLen(entries []contrib.BulkMessageEntry) int
 	// publish sends the entries in every order that the broker promises. It sets the error of each one that the broker may
 	// not have at its index in errs, and returns when the context ends.
@@ -41,8 +41,8 @@ func (d *batcherDriver) Init(ctx context.Context, m contrib.Metadata) error {
 	return nil
 }
 
-// Behaviour implements pubsub.Declarer.
-func (d *batcherDriver) Behaviour() pubsub.Behaviour {
+// Behaviour implements broker.Declarer.
+func (d *batcherDriver) Behaviour() broker.Behaviour {
 	b := d.behaviour
 	b.BatchLen = func(entries []contrib.BulkMessageEntry) int { return d.batcher.batchLen(entries) }
 	return b

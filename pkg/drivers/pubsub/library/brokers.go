@@ -16,7 +16,7 @@ import (
 	"github.com/dapr/components-contrib/pubsub/azure/servicebus/topics"
 	kitstrings "github.com/dapr/kit/strings"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/azureclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 )
@@ -34,34 +34,34 @@ func rule(allowed, forbidden, text string) func(string, bool) error {
 }
 
 func setDefaults(settings, defaults map[string]string) {
-	all := pubsub.WithDefaults(settings, defaults)
+	all := broker.WithDefaults(settings, defaults)
 	clear(settings)
 	maps.Copy(settings, all)
 }
 
 // limited returns the behaviour of a driver that delivers no more events while the setting's number of them is running.
-func limited(settings map[string]string, setting string, standard int) pubsub.Behaviour {
-	n, err := strconv.Atoi(pubsub.Setting(settings, setting))
+func limited(settings map[string]string, setting string, standard int) broker.Behaviour {
+	n, err := strconv.Atoi(broker.Setting(settings, setting))
 	if err != nil || n <= 0 {
 		n = standard
 	}
-	return pubsub.Behaviour{Window: n, WindowReason: fmt.Sprintf("%d events fail or are slow, which is the limit %s; a deadLetterTopic avoids this", n, setting)}
+	return broker.Behaviour{Window: n, WindowReason: fmt.Sprintf("%d events fail or are slow, which is the limit %s; a deadLetterTopic avoids this", n, setting)}
 }
 
 // SNSSQS describes pubsub.aws.snssqs. All topics share one queue, which sends an event again after its visibility
 // time-out. By default, the driver deletes an event at its tenth delivery.
-var SNSSQS = Description{newBatcher: newSNSBatcher, afterInit: addReceipts, subscribe: subscribeSQS, Behaviour: func(settings map[string]string) pubsub.Behaviour {
-	if pubsub.Setting(settings, "sqsDeadLettersQueueName") == "" {
+var SNSSQS = Description{newBatcher: newSNSBatcher, afterInit: addReceipts, subscribe: subscribeSQS, Behaviour: func(settings map[string]string) broker.Behaviour {
+	if broker.Setting(settings, "sqsDeadLettersQueueName") == "" {
 		setDefaults(settings, map[string]string{"messageRetryLimit": "2147483647"})
 	}
-	var b pubsub.Behaviour
-	if pubsub.Setting(settings, contrib.ConcurrencyKey) == string(contrib.Single) {
+	var b broker.Behaviour
+	if broker.Setting(settings, contrib.ConcurrencyKey) == string(contrib.Single) {
 		b.Window = 1
 		b.WindowReason = "an event is slow, and concurrencyMode is single"
-	} else if pubsub.Setting(settings, "concurrencyLimit") != "" {
+	} else if broker.Setting(settings, "concurrencyLimit") != "" {
 		b = limited(settings, "concurrencyLimit", 0)
 	}
-	b.Redelivery = pubsub.Uncounted
+	b.Redelivery = broker.Uncounted
 	b.MaxSize = func() int { return 256 << 10 }
 	// The driver removes all other characters, and cuts the rest. It also removes dots, but they are too common to refuse them.
 	b.Matches = func(a, b string) bool { return strings.ReplaceAll(a, ".", "") == strings.ReplaceAll(b, ".", "") }
@@ -71,12 +71,12 @@ var SNSSQS = Description{newBatcher: newSNSBatcher, afterInit: addReceipts, subs
 
 // EventHubs describes pubsub.azure.eventhubs. By default, the driver moves a partition's position before the app has
 // an event. A topic becomes a part of the connection string.
-var EventHubs = Description{LosesFailed: true, sameInBatch: []string{"partitionKey"}, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var EventHubs = Description{LosesFailed: true, sameInBatch: []string{"partitionKey"}, Behaviour: func(settings map[string]string) broker.Behaviour {
 	const inOrder = "enableInOrderMessageDelivery"
 	setDefaults(settings, map[string]string{inOrder: "true"})
-	b := pubsub.Behaviour{Matches: strings.EqualFold, CheckTopic: rule(`^[[:alnum:]][\w.-]{0,255}$`, `[_.-]$`,
+	b := broker.Behaviour{Matches: strings.EqualFold, CheckTopic: rule(`^[[:alnum:]][\w.-]{0,255}$`, `[_.-]$`,
 		"a topic in Event Hubs has at most 256 of the characters a-z, A-Z, 0-9, _, - and dot, and begins and ends with a letter or digit")}
-	if kitstrings.IsTruthy(pubsub.Setting(settings, inOrder)) {
+	if kitstrings.IsTruthy(broker.Setting(settings, inOrder)) {
 		b.KeepsOrder = true
 		b.Window = 1
 		b.WindowReason = "an event fails or is slow, and Event Hubs has one position for each partition, so the later events of its partition wait; a deadLetterTopic avoids this"
@@ -87,7 +87,7 @@ var EventHubs = Description{LosesFailed: true, sameInBatch: []string{"partitionK
 // ServiceBus describes pubsub.azure.servicebus.topics and .queues. The broker sends a refused event again at once,
 // and gives up after ten deliveries. So the sidecar keeps a failed event, and the driver renews its lock. A path
 // can name a part of another topic.
-var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, refusesBatch: hasInvalidTime, afterInit: bindServiceBus, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, refusesBatch: hasInvalidTime, afterInit: bindServiceBus, Behaviour: func(settings map[string]string) broker.Behaviour {
 	setDefaults(settings, map[string]string{"handlerTimeoutInSec": "86400"})
 	b := limited(settings, "maxActiveMessages", 1000)
 	b.Matches = strings.EqualFold
@@ -106,11 +106,11 @@ func bindServiceBus(ctx context.Context, driver contrib.PubSub, _ map[string]str
 // GCP describes pubsub.gcp.pubsub. The broker sends a refused event again at once, so the sidecar keeps a failed
 // event, unless the broker counts deliveries for a dead-letter topic of its own. A driver that has published to a
 // topic does not create its subscription.
-var GCP = Description{OwnDriver: true, newBatcher: newGCPBatcher, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var GCP = Description{OwnDriver: true, newBatcher: newGCPBatcher, Behaviour: func(settings map[string]string) broker.Behaviour {
 	b := limited(settings, "maxOutstandingMessages", 1000)
 	b.MaxSize = func() int { return 10_000_000 }
-	if pubsub.Setting(settings, "deadLetterTopic") != "" {
-		b.Redelivery = pubsub.Uncounted
+	if broker.Setting(settings, "deadLetterTopic") != "" {
+		b.Redelivery = broker.Uncounted
 	}
 	b.CheckTopic = rule(`^[[:alpha:]][\w.~+%-]{2,254}$`, `^goog`,
 		"a topic in Google's Pub/Sub has 3 to 255 of the characters a-z, A-Z, 0-9, _, -, ~, +, % and dot, and begins with a letter, but not with goog")
@@ -119,17 +119,17 @@ var GCP = Description{OwnDriver: true, newBatcher: newGCPBatcher, Behaviour: fun
 
 // Pulsar describes pubsub.pulsar. The broker sends a failed event again after redeliveryDelay. A slash in a topic
 // would name another namespace.
-var Pulsar = Description{newBatcher: newPulsarBatcher, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var Pulsar = Description{newBatcher: newPulsarBatcher, Behaviour: func(settings map[string]string) broker.Behaviour {
 	b := limited(settings, "maxConcurrentHandlers", 100)
 	// Pulsar ignores a delay for the other types of subscriptions.
-	if kind := strings.ToLower(pubsub.Setting(settings, "subscribeType")); kind != "exclusive" && kind != "failover" {
+	if kind := strings.ToLower(broker.Setting(settings, "subscribeType")); kind != "exclusive" && kind != "failover" {
 		b.Delays = pulsarDelays
 	}
 	// The driver declares BULK_SUBSCRIBE_IMMEDIATE in both modes, although batches can fill in the mode async.
 	b.Serial = func(metadata map[string]string) bool {
-		return strings.EqualFold(cmp.Or(metadata["processMode"], pubsub.Setting(settings, "processMode")), "sync")
+		return strings.EqualFold(cmp.Or(metadata["processMode"], broker.Setting(settings, "processMode")), "sync")
 	}
-	b.Redelivery = pubsub.Uncounted
+	b.Redelivery = broker.Uncounted
 	b.CheckTopic = rule(`^[^/[:cntrl:]]{1,255}$`, `^__`, "a topic in Pulsar has at most 255 characters, no slash and no control character, and does not begin with __")
 	return b
 }}
@@ -137,10 +137,10 @@ var Pulsar = Description{newBatcher: newPulsarBatcher, Behaviour: func(settings 
 // Solace describes pubsub.solace.amqp. The driver rejects a failed event, which the broker then discards. It keeps
 // taking events after the end of a subscription. It does not say to which topic an event was published, so scopes
 // could not hold for a wildcard.
-var Solace = Description{OwnDriver: true, LosesFailed: true, NoTTL: true, newBatcher: newSolaceBatcher, subscribe: subscribeSolace, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var Solace = Description{OwnDriver: true, LosesFailed: true, NoTTL: true, newBatcher: newSolaceBatcher, subscribe: subscribeSolace, Behaviour: func(settings map[string]string) broker.Behaviour {
 	name := rule(`^[^[:cntrl:]]{1,250}$`, `^[#!/]|//|/$`, "a topic in Solace has at most 250 characters, no control character and no empty level, and does not begin with # or !")
-	protected := pubsub.Setting(settings, "protectedTopics") != ""
-	return pubsub.Behaviour{
+	protected := broker.Setting(settings, "protectedTopics") != ""
+	return broker.Behaviour{
 		KeepsOrder: true, Window: 1, WindowReason: "an event fails or is slow, and the driver delivers one event at a time; a deadLetterTopic avoids this",
 		CheckTopic: func(topic string, subscribe bool) error {
 			wildcard := subscribe && strings.ContainsAny(topic, "*>")

@@ -10,7 +10,7 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
 const (
@@ -28,8 +28,8 @@ type bulkDriver struct {
 	publisher contrib.BulkPublisher
 }
 
-// Behaviour implements pubsub.Declarer.
-func (d *bulkDriver) Behaviour() pubsub.Behaviour {
+// Behaviour implements broker.Declarer.
+func (d *bulkDriver) Behaviour() broker.Behaviour {
 	b := d.behaviour
 	b.BatchLen = d.batchLen
 	return b
@@ -85,6 +85,6 @@ func (d *bulkDriver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRe
 		return contrib.BulkPublishResponse{}, nil
 	}
 	limited := *req
-	limited.Metadata = pubsub.WithDefaults(req.Metadata, map[string]string{metadata.MaxBulkPubBytesKey: strconv.Itoa(batchBytes(req.Entries[0]))})
+	limited.Metadata = broker.WithDefaults(req.Metadata, map[string]string{metadata.MaxBulkPubBytesKey: strconv.Itoa(batchBytes(req.Entries[0]))})
 	return d.publisher.BulkPublish(ctx, &limited)
 }

@@ -20,7 +20,8 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
@@ -29,7 +30,7 @@ import (
 // Description is what is known about a driver.
 type Description struct {
 	// Behaviour returns the behaviour with the settings of a component. It may change them.
-	Behaviour func(settings map[string]string) pubsub.Behaviour
+	Behaviour func(settings map[string]string) broker.Behaviour
 	// OwnDriver says that each subscription needs a driver of its own.
 	OwnDriver bool
 	// LosesFailed says that the driver removes an event from the broker if the handler returns an error, also
@@ -50,7 +51,7 @@ type Description struct {
 	subscribe func(context.Context, contrib.PubSub, contrib.SubscribeRequest, contrib.Handler) error
 }
 
-// Wrap returns the constructor of a driver that is a pubsub.Receiver and a pubsub.Declarer. It is a
+// Wrap returns the constructor of a driver that is a broker.Receiver and a broker.Declarer. It is a
 // contrib.BulkPublisher if the library's driver is one, or if this package has batches for it.
 func (d Description) Wrap(newDriver func(logger.Logger) contrib.PubSub) func(logger.Logger) contrib.PubSub {
 	return func(l logger.Logger) contrib.PubSub {
@@ -75,7 +76,7 @@ type driver struct {
 	log         *driverreport.ReceiveLog // that of PubSub
 	newDriver   func() (contrib.PubSub, *driverreport.ReceiveLog)
 	metadata    contrib.Metadata
-	behaviour   pubsub.Behaviour
+	behaviour   broker.Behaviour
 	// subscribing lets one subscription begin at a time. Drivers change maps, and policies at the broker,
 	// without a lock.
 	subscribing sync.Mutex
@@ -91,7 +92,7 @@ const (
 // Init implements contrib.PubSub.
 func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	d.metadata = m
-	d.metadata.Properties = pubsub.WithDefaults(m.Properties, nil)
+	d.metadata.Properties = broker.WithDefaults(m.Properties, nil)
 	d.behaviour = d.description.Behaviour(d.metadata.Properties)
 	return d.open(ctx, d.PubSub)
 }
@@ -117,8 +118,8 @@ func (d *driver) open(ctx context.Context, driver contrib.PubSub) error {
 	return nil
 }
 
-// Behaviour implements pubsub.Declarer.
-func (d *driver) Behaviour() pubsub.Behaviour { return d.behaviour }
+// Behaviour implements broker.Declarer.
+func (d *driver) Behaviour() broker.Behaviour { return d.behaviour }
 
 // Features implements contrib.PubSub.
 func (d *driver) Features() []contrib.Feature {
@@ -147,8 +148,8 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	return err
 }
 
-// Receive implements pubsub.Receiver.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Receiver.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	subscriber := d.PubSub
 	log := d.log
 	closeOwn := func() {}
@@ -177,12 +178,12 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 }
 
 // pull subscribes, with batches if both the subscription and the driver have them. Each handler calls returned at its end.
-func (d *driver) pull(ctx context.Context, subscriber contrib.PubSub, req contrib.SubscribeRequest, returned func()) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+func (d *driver) pull(ctx context.Context, subscriber contrib.PubSub, req contrib.SubscribeRequest, returned func()) (iter.Seq2[*broker.Delivery, error], func(), error) {
 	d.subscribing.Lock()
 	defer d.subscribing.Unlock()
 	bulk, hasBatches := subscriber.(contrib.BulkSubscriber)
 	if hasBatches && req.BulkSubscribeConfig.MaxMessagesCount > 0 {
-		return pubsub.PullBatches(ctx, func(ctx context.Context, handler contrib.BulkHandler) error {
+		return broker.PullBatches(ctx, func(ctx context.Context, handler contrib.BulkHandler) error {
 			return bulk.BulkSubscribe(ctx, req, func(ctx context.Context, m *contrib.BulkMessage) ([]contrib.BulkSubscribeResponseEntry, error) {
 				defer returned()
 				batch := &contrib.BulkMessage{Topic: req.Topic, Entries: slices.Clone(m.Entries)}
@@ -201,7 +202,7 @@ func (d *driver) pull(ctx context.Context, subscriber contrib.PubSub, req contri
 			return own(ctx, subscriber, req, handler)
 		}
 	}
-	return pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) error {
+	return broker.Pull(ctx, func(ctx context.Context, handler contrib.Handler) error {
 		return subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
 			defer returned()
 			message := *m
@@ -216,8 +217,8 @@ func (d *driver) pull(ctx context.Context, subscriber contrib.PubSub, req contri
 
 // withContextHeaders returns a copy of a message's metadata that has the trace context also without the driver's prefix.
 func withContextHeaders(given map[string]string) map[string]string {
-	all := pubsub.WithDefaults(given, nil)
-	for _, name := range pubsub.ContextHeaders {
+	all := broker.WithDefaults(given, nil)
+	for _, name := range envelope.ContextHeaders {
 		if value := given["metadata."+name]; value != "" {
 			all[name] = value
 		}
@@ -227,7 +228,7 @@ func withContextHeaders(given map[string]string) map[string]string {
 
 // keepAtBroker does not return if the driver would lose the events of a handler with this result.
 func (d *driver) keepAtBroker(err error) {
-	if err != nil && !errors.Is(err, pubsub.ErrPostponed) && d.description.LosesFailed {
+	if err != nil && !errors.Is(err, broker.ErrPostponed) && d.description.LosesFailed {
 		// Any result would remove the event. So the driver's reader ends here, and the next one gets the event.
 		runtime.Goexit()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/unexported"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -39,7 +39,7 @@ type receipt struct {
 
 // addReceipts makes the driver's client add receipts, unless the user has chosen the visibility timeout.
 func addReceipts(_ context.Context, driver contrib.PubSub, settings map[string]string) {
-	if !isOfLibrary(driver) || pubsub.Setting(settings, "messageVisibilityTimeout") != "" {
+	if !isOfLibrary(driver) || broker.Setting(settings, "messageVisibilityTimeout") != "" {
 		return
 	}
 	client := sqsClientField.Of(driver)

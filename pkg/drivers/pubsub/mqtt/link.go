@@ -15,7 +15,6 @@ import (
 	client "github.com/eclipse/paho.mqtt.golang"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
@@ -244,8 +243,8 @@ func (c *connection) requeue(topic string) {
 	c.notify()
 }
 
-func (c *connection) events(ctx context.Context, topic string, ordered bool) iter.Seq2[*pubsub.Delivery, error] {
-	return func(yield func(*pubsub.Delivery, error) bool) {
+func (c *connection) events(ctx context.Context, topic string, ordered bool) iter.Seq2[*broker.Delivery, error] {
+	return func(yield func(*broker.Delivery, error) bool) {
 		for ctx.Err() == nil {
 			if c.ended.Err() != nil {
 				yield(nil, context.Cause(c.ended))
@@ -261,7 +260,7 @@ func (c *connection) events(ctx context.Context, topic string, ordered bool) ite
 				continue
 			}
 			message := &contrib.NewMessage{Topic: m.Topic(), Data: m.Payload(), Metadata: map[string]string{"retained": strconv.FormatBool(m.Retained())}}
-			if !yield(&pubsub.Delivery{NewMessage: message, Acknowledge: func() error { return c.acknowledge(m, ordered) }}, nil) {
+			if !yield(&broker.Delivery{NewMessage: message, Acknowledge: func() error { return c.acknowledge(m, ordered) }}, nil) {
 				return
 			}
 		}

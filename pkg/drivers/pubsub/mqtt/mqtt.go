@@ -26,7 +26,6 @@ import (
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
 )
@@ -125,9 +124,9 @@ func refusesID(err error) bool {
 // window is how many unacknowledged events the most common server sends by default.
 const window = 20
 
-// Behaviour implements pubsub.Declarer.
-func (d *driver) Behaviour() pubsub.Behaviour {
-	b := pubsub.Behaviour{
+// Behaviour implements broker.Declarer.
+func (d *driver) Behaviour() broker.Behaviour {
+	b := broker.Behaviour{
 		KeepsOrder: true, Parallel: 100, CheckTopic: checkTopic, Matches: matches, Window: window,
 		WindowReason: fmt.Sprintf("at least %d events fail or are slow. MQTT cannot hand an event back, and a server sends no more while its limit of "+
 			"unacknowledged events is reached (max_inflight_messages of mosquitto is %[1]d); a deadLetterTopic avoids this", window),
@@ -211,9 +210,9 @@ func (*driver) Subscribe(context.Context, contrib.SubscribeRequest, contrib.Hand
 	return errors.ErrUnsupported
 }
 
-// Receive implements pubsub.Receiver. The server keeps the events while the app is away, unless
+// Receive implements broker.Receiver. The server keeps the events while the app is away, unless
 // the component has the metadata cleanSession.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	_, used := d.topics.LoadOrStore(req.Topic, true)
 	if used {
 		return nil, nil, fmt.Errorf("the app is already subscribed to the topic %s", req.Topic) // with the same client ID

@@ -14,7 +14,7 @@ import (
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -80,9 +80,9 @@ func TestOnlyWhatTheServerAcceptsIsASuccess(t *testing.T) {
 	t.Parallel()
 	address, events := strict(t)
 	d := open(t, address, nil)
-	_, _, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "secret"}, false)
+	_, _, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "secret"}, false)
 	require.ErrorContains(t, err, "subscribe to the topic secret: the MQTT server has refused it")
-	_, end, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "open"}, false)
+	_, end, err := d.(broker.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: "open"}, false)
 	require.NoError(t, err)
 	end()
 
@@ -109,10 +109,10 @@ func TestTheSessionOfDapr(t *testing.T) {
 	}
 
 	d := open(t, address, map[string]string{"clientID": "app"})
-	first := func(topic string) (event *pubsub.Delivery) {
+	first := func(topic string) (event *broker.Delivery) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		events, end, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: topic}, false)
+		events, end, err := d.(broker.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: topic}, false)
 		require.NoError(t, err)
 		defer end()
 		for event, err = range events {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -49,7 +50,7 @@ func RunBatches(t *testing.T, b Broker) {
 func entries(ids []string) []pubsub.Entry {
 	all := make([]pubsub.Entry, len(ids))
 	for i, id := range ids {
-		all[i] = pubsub.Entry{ID: id, Event: pubsub.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id, "partitionKey": "same"}}}
+		all[i] = pubsub.Entry{ID: id, Event: envelope.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id, "partitionKey": "same"}}}
 	}
 	return all
 }

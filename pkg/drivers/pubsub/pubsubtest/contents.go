@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -47,7 +47,7 @@ func (b *Broker) contents(t *testing.T) {
 	defer f.receive(t)()
 	publish := func(topic, contentType, data string, metadata map[string]string) {
 		t.Helper()
-		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{Data: []byte(data), ContentType: contentType, Metadata: metadata, Baggage: baggage}))
+		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, envelope.Event{Data: []byte(data), ContentType: contentType, Metadata: metadata, Baggage: baggage}))
 	}
 	types := []string{"application/octet-stream", "application/x-protobuf", "image/png", "text/plain", "application/json"}
 	for _, contentType := range types {
@@ -103,7 +103,7 @@ func (b *Broker) names(t *testing.T) {
 	defer f.receive(t)()
 	for i, name := range oddNames {
 		id := "odd" + strconv.Itoa(i) + "."
-		err := f.Publish(t.Context(), "pubsub", name, pubsub.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}})
+		err := f.Publish(t.Context(), "pubsub", name, envelope.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}})
 		var refusal *apierror.Error
 		switch {
 		case errors.As(err, &refusal) && refusal.HTTP == http.StatusBadRequest:
@@ -137,7 +137,7 @@ func (b *Broker) wildcard(t *testing.T) {
 	})
 	pause := f.receive(t)
 	for _, topic := range []string{secret, open} {
-		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{Data: []byte(topic), Metadata: map[string]string{"rawPayload": "true"}}))
+		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, envelope.Event{Data: []byte(topic), Metadata: map[string]string{"rawPayload": "true"}}))
 	}
 	f.wait(t, "/", 1)
 	for _, e := range f.events(t) {

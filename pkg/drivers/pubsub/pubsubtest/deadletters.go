@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 )
 
 // largeDeadLetter fails an event that is too large for SmallTopic, and a small one behind it.
@@ -19,7 +19,7 @@ func (b *Broker) largeDeadLetter(t *testing.T) {
 	f.fail = func(path, _ string) bool { return path == "/large" }
 	defer f.receive(t)()
 	publish := func(id string, size int) {
-		require.NoError(t, f.Publish(t.Context(), "pubsub", "large", pubsub.Event{
+		require.NoError(t, f.Publish(t.Context(), "pubsub", "large", envelope.Event{
 			Data: bytes.Repeat([]byte("x"), size), Metadata: map[string]string{"cloudevent.id": id, "partitionKey": "same"},
 		}))
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -68,7 +68,7 @@ func (f *fixture) send(t *testing.T, topic, prefix string, n int) {
 	for first := range publishers {
 		group.Go(func() {
 			for i := first; i < n && !t.Failed(); i += publishers {
-				assert.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{
+				assert.NoError(t, f.Publish(t.Context(), "pubsub", topic, envelope.Event{
 					Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": prefix + strconv.Itoa(i)},
 				}))
 			}
@@ -216,7 +216,7 @@ func (b *Broker) resubscribe(t *testing.T) {
 	defer finish()
 	publish := func(numbers ...string) {
 		for _, n := range numbers {
-			require.NoError(t, f.Publish(t.Context(), "pubsub", "again", pubsub.Event{Metadata: map[string]string{"cloudevent.id": "again" + n, "partitionKey": "same"}}))
+			require.NoError(t, f.Publish(t.Context(), "pubsub", "again", envelope.Event{Metadata: map[string]string{"cloudevent.id": "again" + n, "partitionKey": "same"}}))
 		}
 	}
 	publish("0", "1", "2")

@@ -14,14 +14,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
-// Inspect tests a driver that is a pubsub.Inspector. The broker must have all topics that begin with "look." or "defaultlook.".
+// Inspect tests a driver that is a broker.Inspector. The broker must have all topics that begin with "look." or "defaultlook.".
 func Inspect(t *testing.T, spec component.Spec) {
 	t.Helper()
 	spec.Name = "pubsub"
@@ -176,7 +176,7 @@ func failAndPurge(t *testing.T, spec component.Spec) {
 		require.EqualValues(t, 2, callOperator[topicapi.Purged](t, a, "/pubsub/purge", topicapi.Purge{Topic: topic}).Removed)
 		a.awaitCounts(t, 0, 0)
 		// This event has the key of a purged one, behind which it would wait in an ordered subscription.
-		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": topic + "1", "cloudevent.source": "after"}}))
+		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, envelope.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": topic + "1", "cloudevent.source": "after"}}))
 		within(t, time.Minute, "the app gets no later events", func() bool {
 			a.mu.Lock()
 			defer a.mu.Unlock()
@@ -195,8 +195,8 @@ func replay(t *testing.T, spec component.Spec) {
 	pause := a.receive(t)
 	b.receive(t)
 	for i, id := range []string{"a", "b", "c", "d"} {
-		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{
-			Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}, Trace: pubsub.Trace{Parent: "00-" + trace + "-00f067aa0ba902b7-01"},
+		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, envelope.Event{
+			Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}, Trace: envelope.Trace{Parent: "00-" + trace + "-00f067aa0ba902b7-01"},
 		}))
 		a.awaitCounts(t, 0, int64(i+1))
 	}
@@ -239,7 +239,7 @@ func replayAmbiguous(t *testing.T, spec component.Spec) {
 	a.fail = func(_, _ string) bool { return !fixed.Load() }
 	a.receive(t)
 	deadLetter := func(id string, count int64) {
-		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{Metadata: map[string]string{"cloudevent.id": id}}))
+		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, envelope.Event{Metadata: map[string]string{"cloudevent.id": id}}))
 		a.awaitCounts(t, 0, count)
 	}
 	deadLetter("first", 1)
@@ -272,7 +272,7 @@ func replayOld(t *testing.T, spec component.Spec) {
 		`{"specversion":"1.0","id":"mine` + suffix + `","source":"s","topic":"look.old","data":12345678901234567890}`,
 		"\xff raw",
 	} {
-		require.NoError(t, a.Publish(t.Context(), "pubsub", topic+"-dead", pubsub.Event{Data: []byte(event), Metadata: map[string]string{"rawPayload": "true"}}))
+		require.NoError(t, a.Publish(t.Context(), "pubsub", topic+"-dead", envelope.Event{Data: []byte(event), Metadata: map[string]string{"rawPayload": "true"}}))
 	}
 	a.receive(t)
 	a.awaitCounts(t, 0, 2)

@@ -9,15 +9,16 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/delayed"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
 // scheduler keeps the delayed events of one topic, and fires them all when the block asks for them. One goroutine uses it.
 type scheduler struct {
-	pubsub.Scheduler // the other methods are for operators
-	stored           map[string]*schedulerv1.ScheduleJobRequest
-	failed           error
+	delayed.Scheduler // the other methods are for operators
+	stored            map[string]*schedulerv1.ScheduleJobRequest
+	failed            error
 }
 
 func (s *scheduler) Schedule(_ context.Context, req *schedulerv1.ScheduleJobRequest) error {
@@ -49,8 +50,8 @@ func (f *fixture) later(t *testing.T) {
 	defer f.receive(t)()
 	publish := func(id string, metadata map[string]string) {
 		metadata["cloudevent.id"] = id
-		require.NoError(t, f.Publish(t.Context(), "pubsub", "orders", pubsub.Event{
-			Data: []byte{0xff, '\n'}, Metadata: metadata, Trace: pubsub.Trace{Parent: "00-" + trace + "-b7ad6b7169203331-01"},
+		require.NoError(t, f.Publish(t.Context(), "pubsub", "orders", envelope.Event{
+			Data: []byte{0xff, '\n'}, Metadata: metadata, Trace: envelope.Trace{Parent: "00-" + trace + "-b7ad6b7169203331-01"},
 		}))
 	}
 	arrived := func(id string) (r request) {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -31,8 +32,8 @@ var oddMetadata = map[string]string{
 }
 
 // withOddMetadata returns an event with the ID.
-func withOddMetadata(id string) pubsub.Event {
-	e := pubsub.Event{Data: []byte("x"), Metadata: maps.Clone(oddMetadata)}
+func withOddMetadata(id string) envelope.Event {
+	e := envelope.Event{Data: []byte("x"), Metadata: maps.Clone(oddMetadata)}
 	e.Metadata["cloudevent.id"] = id
 	return e
 }
@@ -210,7 +211,7 @@ func (b *Broker) metadata(t *testing.T) {
 		if kind != "stream" { // it comes last, so no subscriber with a limit for headers gets this event
 			return
 		}
-		large := pubsub.Event{Metadata: map[string]string{"cloudevent.id": "large", "large": strings.Repeat("x", 100_000)}}
+		large := envelope.Event{Metadata: map[string]string{"cloudevent.id": "large", "large": strings.Repeat("x", 100_000)}}
 		if err := f.Publish(t.Context(), "pubsub", "metadata", large); err != nil {
 			require.ErrorContains(t, err, "put large values into the event's data")
 			return
@@ -243,7 +244,7 @@ func (b *Broker) wildcardOverGRPC(t *testing.T, topic string) {
 	sdkMatches := strings.ContainsAny(b.Wildcard, "+#") // the SDK for JavaScript knows only these wildcards
 	b.forEachGRPCSubscriber(t, "wild", b.Wildcard, func(t *testing.T, kind string, f *fixture, in *inbox) {
 		forged := map[string]string{"cloudevent.id": kind, "Topic": "forged", "TOPIC": "forged"}
-		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{Metadata: forged}))
+		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, envelope.Event{Metadata: forged}))
 		r := in.await(t, kind)
 		if sdkMatches || kind == "stream" {
 			require.Equal(t, topic, r.topic)
@@ -273,9 +274,9 @@ func replayMetadata(t *testing.T, spec component.Spec) {
 	require.Equal(t, []string{"odd"}, done)
 	received{header: f.events(t)["odd"].header}.requireOddMetadata(t, "the replay")
 
-	forged := map[string]string{pubsub.OriginKey: `{"version": 1, "consumer": "described", "subscribed": "` + topic + `"}`}
-	require.NoError(t, f.Publish(t.Context(), "pubsub", topic+"-dead", pubsub.Event{Metadata: forged}))
+	forged := map[string]string{envelope.OriginKey: `{"version": 1, "consumer": "described", "subscribed": "` + topic + `"}`}
+	require.NoError(t, f.Publish(t.Context(), "pubsub", topic+"-dead", envelope.Event{Metadata: forged}))
 	done, failed := f.replay(t, topicapi.Replay{Topic: topic})
 	require.Empty(t, append(done, failed...))
-	require.Contains(t, f.log.String(), pubsub.OriginKey+" of a publish is ignored")
+	require.Contains(t, f.log.String(), envelope.OriginKey+" of a publish is ignored")
 }

@@ -5,7 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
@@ -17,8 +18,8 @@ import (
 func strandedEvents(t *testing.T, spec component.Spec) {
 	const topic = "look.n"
 	former, current := spec, spec
-	former.Metadata = pubsub.WithDefaults(spec.Metadata, map[string]string{"consumerID": ".shop"})
-	current.Metadata = pubsub.WithDefaults(spec.Metadata, map[string]string{"consumerID": "default.shop"})
+	former.Metadata = broker.WithDefaults(spec.Metadata, map[string]string{"consumerID": ".shop"})
+	current.Metadata = broker.WithDefaults(spec.Metadata, map[string]string{"consumerID": "default.shop"})
 	current.Namespaced = true
 	symptoms := func() (texts []string) {
 		f := newFixture()
@@ -36,13 +37,13 @@ func strandedEvents(t *testing.T, spec component.Spec) {
 	earlier.publish(t, topic, 2)
 	require.Empty(t, symptoms(), "the events of a topic that the app has never read are for other apps")
 	pause := earlier.receive(t)
-	require.NoError(t, earlier.Publish(t.Context(), "pubsub", topic, pubsub.Event{}))
+	require.NoError(t, earlier.Publish(t.Context(), "pubsub", topic, envelope.Event{}))
 	earlier.awaitCounts(t, 0, 0)
 	pause()
 	require.Empty(t, symptoms())
 
 	for range 3 {
-		require.NoError(t, earlier.Publish(t.Context(), "pubsub", topic, pubsub.Event{}))
+		require.NoError(t, earlier.Publish(t.Context(), "pubsub", topic, envelope.Event{}))
 	}
 	found := symptoms()
 	require.Len(t, found, 1)

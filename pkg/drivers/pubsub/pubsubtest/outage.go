@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -55,7 +57,7 @@ func SkipsSilentAddress(t *testing.T, spec component.Spec, topic, setting, silen
 	t.Helper()
 	const initTimeout = 5 * time.Second
 	spec.Name = "pubsub"
-	spec.Metadata = pubsub.WithDefaults(map[string]string{setting: strings.Join([]string{silent, spec.Metadata[setting]}, ",")}, spec.Metadata)
+	spec.Metadata = broker.WithDefaults(map[string]string{setting: strings.Join([]string{silent, spec.Metadata[setting]}, ",")}, spec.Metadata)
 	f := startWith(t, topic, spec, "", to(topic))
 	// That has had no deadline. A sidecar has one, and tries again, which a busy machine can need.
 	within(t, patience, "the component does not open", func() bool {
@@ -71,8 +73,8 @@ func SkipsSilentAddress(t *testing.T, spec component.Spec, topic, setting, silen
 const briefly = 2 * time.Second
 
 // keyed returns an event that a broker with partitions keeps in order with the others of this function.
-func keyed(id string) pubsub.Event {
-	return pubsub.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id, "partitionKey": "same"}}
+func keyed(id string) envelope.Event {
+	return envelope.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id, "partitionKey": "same"}}
 }
 
 func (f *fixture) publishBriefly(t *testing.T, topic, id string) error {

@@ -18,6 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -80,7 +82,7 @@ type Broker struct {
 	// ConnectionPerTopic says that each subscription is a session at the broker, which needs its own connection.
 	ConnectionPerTopic bool
 	// Refused is an event that the driver or the broker refuses, also in a batch. It may be nil.
-	Refused *pubsub.Event
+	Refused *envelope.Event
 	// SmallTopic names a topic for which the broker refuses messages above 10 kB. It is empty if all topics have one limit.
 	SmallTopic string
 	// Unbatched says that the component's settings allow only one event at a time, also with bulkSubscribe.
@@ -125,7 +127,7 @@ func Run(t *testing.T, b Broker) {
 		t.Run("no event is lost with the connection", func(t *testing.T) {
 			f, spec := a, b.Component
 			if b.Hasty != nil {
-				spec.Metadata = pubsub.WithDefaults(b.Hasty, spec.Metadata)
+				spec.Metadata = broker.WithDefaults(b.Hasty, spec.Metadata)
 				f = start(t, "app1", spec)
 			}
 			f.disconnected(t, b.Disconnect)
@@ -333,7 +335,7 @@ func (f *fixture) see(path, id string) {
 func (f *fixture) publish(t *testing.T, topic string, n int) {
 	t.Helper()
 	for i := range n {
-		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{
+		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, envelope.Event{
 			Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": topic + strconv.Itoa(i)},
 		}))
 	}
@@ -375,7 +377,7 @@ func (f *fixture) slow(t *testing.T) {
 	defer f.receive(t)()
 	f.publish(t, "slow", 10)
 	f.wait(t, "/slow", 10)
-	require.NoError(t, f.Publish(t.Context(), "pubsub", "slow", pubsub.Event{Metadata: map[string]string{"cloudevent.id": "last"}}))
+	require.NoError(t, f.Publish(t.Context(), "pubsub", "slow", envelope.Event{Metadata: map[string]string{"cloudevent.id": "last"}}))
 	require.Equal(t, 11, f.wait(t, "/slow", 11))
 }
 
@@ -391,7 +393,7 @@ func (f *fixture) redelivery(t *testing.T) {
 		return false
 	}
 	pause := f.receive(t)
-	require.NoError(t, f.Publish(t.Context(), "pubsub", "orders", pubsub.Event{Metadata: map[string]string{"cloudevent.id": "orders100"}}))
+	require.NoError(t, f.Publish(t.Context(), "pubsub", "orders", envelope.Event{Metadata: map[string]string{"cloudevent.id": "orders100"}}))
 	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		f.mu.Lock()
 		times := f.seen["/orders"]["orders100"]
@@ -423,7 +425,7 @@ func (f *fixture) inFlightAtEnd(t *testing.T, topic string) {
 		return false
 	}
 	send := func(id string) {
-		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{Metadata: map[string]string{"cloudevent.id": id}}))
+		require.NoError(t, f.Publish(t.Context(), "pubsub", topic, envelope.Event{Metadata: map[string]string{"cloudevent.id": id}}))
 	}
 	events := func() int {
 		f.mu.Lock()
@@ -473,7 +475,7 @@ func (f *fixture) disconnected(t *testing.T, disconnect func()) {
 	go func() {
 		defer close(published)
 		for i := range cuts * events {
-			for t.Context().Err() == nil && f.Publish(t.Context(), "pubsub", "cut", pubsub.Event{
+			for t.Context().Err() == nil && f.Publish(t.Context(), "pubsub", "cut", envelope.Event{
 				Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": strconv.Itoa(i)},
 			}) != nil {
 				time.Sleep(10 * time.Millisecond) // as an app would do
@@ -522,7 +524,7 @@ func (f *fixture) ordered(t *testing.T, waits bool) {
 	for i := range events {
 		for _, key := range []string{"a", "b"} {
 			id := key + strconv.Itoa(i)
-			require.NoError(t, f.Publish(t.Context(), "pubsub", "ordered", pubsub.Event{
+			require.NoError(t, f.Publish(t.Context(), "pubsub", "ordered", envelope.Event{
 				Data: []byte(`{"key": "` + key + `"}`), ContentType: "application/json",
 				Metadata: map[string]string{"cloudevent.id": id, "partitionKey": key},
 			}))

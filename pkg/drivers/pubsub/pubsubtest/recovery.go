@@ -11,7 +11,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
@@ -42,7 +42,7 @@ func Recovers(t *testing.T, spec component.Spec, topic string, fault Fault) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		sent++
-		_ = f.Publish(ctx, "pubsub", topic, pubsub.Event{Metadata: map[string]string{"cloudevent.id": prefix + strconv.Itoa(sent)}}) // only its arrival counts
+		_ = f.Publish(ctx, "pubsub", topic, envelope.Event{Metadata: map[string]string{"cloudevent.id": prefix + strconv.Itoa(sent)}}) // only its arrival counts
 		events, _ := f.count("/"+topic, prefix)
 		return events > 0
 	})

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -102,7 +102,7 @@ func replayKinds(t *testing.T, spec component.Spec) {
 		a := newFixture()
 		a.open(t, p.serve(t, protocol), kind, spec, "", s)
 		a.receive(t)
-		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{Data: []byte("hat"), ContentType: "text/plain", Metadata: metadata}))
+		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, envelope.Event{Data: []byte("hat"), ContentType: "text/plain", Metadata: metadata}))
 		a.awaitCounts(t, 0, 1)
 		done, failed := a.replay(t, topicapi.Replay{Topic: topic})
 		require.Empty(t, done, kind)

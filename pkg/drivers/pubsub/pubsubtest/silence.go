@@ -9,7 +9,8 @@ import (
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 )
 
 // SilentRoute is a second way to the broker, which goes silent while the other tests use the first.
@@ -28,7 +29,7 @@ const recovery = 3 * patience
 // silence loses an acknowledgment, a delivery and a call in connections that neither end sees closed.
 func (b *Broker) silence(t *testing.T) {
 	spec := b.Component
-	spec.Metadata = pubsub.WithDefaults(b.Silent.Settings, spec.Metadata)
+	spec.Metadata = broker.WithDefaults(b.Silent.Settings, spec.Metadata)
 	f, forgotten := startWith(t, "silent", spec, "", to("silent")), make(chan struct{})
 	f.fail = func(string, string) bool {
 		<-forgotten
@@ -39,7 +40,7 @@ func (b *Broker) silence(t *testing.T) {
 	defer release()
 	publish := func(from *fixture, id string) {
 		within(t, recovery, "publishing does not work: "+id, func() bool {
-			return from.Publish(t.Context(), "pubsub", "silent", pubsub.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}}) == nil
+			return from.Publish(t.Context(), "pubsub", "silent", envelope.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}}) == nil
 		})
 	}
 	await := func(id string) {

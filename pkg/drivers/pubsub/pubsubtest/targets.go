@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -97,7 +97,7 @@ func (b *Broker) targets(t *testing.T) {
 		}}})
 	a.receive(t)
 	publish := func(typ, data string) {
-		require.NoError(t, a.Publish(t.Context(), "pubsub", "targets", pubsub.Event{
+		require.NoError(t, a.Publish(t.Context(), "pubsub", "targets", envelope.Event{
 			Data: []byte(data), ContentType: "application/json", Metadata: map[string]string{"cloudevent.type": typ},
 		}))
 	}

@@ -9,17 +9,17 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // This file implements the handler-based Subscribe of components-contrib on top of a pull-based driver
-// (pubsub.Receiver). The sidecar pulls events directly, so only other users of such a driver call Subscribe.
+// (broker.Receiver). The sidecar pulls events directly, so only other users of such a driver call Subscribe.
 
 // Subscribe subscribes to a topic and returns. In the background, it passes the events to the handler one at a time,
 // and resubscribes after an error. Delivery stops when ctx ends, or when the receiver fails with the error given as
 // closed, which means that the driver was closed.
-func Subscribe(ctx context.Context, r pubsub.Receiver, req contrib.SubscribeRequest, handler contrib.Handler, log logger.Logger, closed error) error {
+func Subscribe(ctx context.Context, r broker.Receiver, req contrib.SubscribeRequest, handler contrib.Handler, log logger.Logger, closed error) error {
 	events, end, err := r.Receive(ctx, req, false)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func Subscribe(ctx context.Context, r pubsub.Receiver, req contrib.SubscribeRequ
 	return nil
 }
 
-func handle(ctx context.Context, events iter.Seq2[*pubsub.Delivery, error], handler contrib.Handler) error {
+func handle(ctx context.Context, events iter.Seq2[*broker.Delivery, error], handler contrib.Handler) error {
 	for event, err := range events {
 		if err != nil {
 			return err

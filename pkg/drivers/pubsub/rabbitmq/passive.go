@@ -9,7 +9,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
 // These are the values of exchangeDeclareMode and queueDeclareMode. In the passive mode, somebody else owns the exchanges or
@@ -22,7 +22,7 @@ const (
 // given returns those of the names that have a value other than false.
 func given(settings map[string]string, names ...string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
-		value := pubsub.Setting(settings, name)
+		value := broker.Setting(settings, name)
 		return value == "" || strings.EqualFold(value, "false")
 	})
 }

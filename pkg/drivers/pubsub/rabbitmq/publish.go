@@ -11,7 +11,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/events"
 )
 
@@ -81,7 +81,7 @@ func (d *driver) newOutgoing(data []byte, properties, carried map[string]string)
 	if max(len(m.key), len(m.ContentType), len(m.MessageId), len(m.CorrelationId), len(m.Type)) > maxName {
 		m.err = fmt.Errorf("routingKey, contentType, messageID, correlationID and type have at most %d bytes in RabbitMQ", maxName)
 	}
-	for _, name := range pubsub.ContextHeaders {
+	for _, name := range envelope.ContextHeaders {
 		if value := carried[name]; value != "" && len(value) <= maxHeader {
 			m.Headers[name] = value
 		}
@@ -97,7 +97,7 @@ func (d *driver) newOutgoing(data []byte, properties, carried map[string]string)
 }
 
 func pack(metadata map[string]string) (string, error) {
-	return events.PackMetadata(metadata, pubsub.ContextHeaders...)
+	return events.PackMetadata(metadata, envelope.ContextHeaders...)
 }
 
 // publish sets the result of each event. Those that were lost with their channel are sent once more: the server

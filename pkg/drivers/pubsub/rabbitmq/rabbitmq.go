@@ -18,7 +18,6 @@ import (
 	library "github.com/dapr/components-contrib/pubsub/rabbitmq"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull"
 	"github.com/hyperdapr/dapr/pkg/runtime/dryrun"
@@ -70,21 +69,21 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	return d.openOutlet(ctx)
 }
 
-// Behaviour implements pubsub.Declarer.
-func (d *driver) Behaviour() pubsub.Behaviour {
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: d.PrefetchCount, CheckTopic: d.checkTopic}
+// Behaviour implements broker.Declarer.
+func (d *driver) Behaviour() broker.Behaviour {
+	b := broker.Behaviour{Redelivery: broker.Counted, KeepsOrder: true, Parallel: d.PrefetchCount, CheckTopic: d.checkTopic}
 	b.CheckMetadata = func(metadata map[string]string) error {
 		_, err := pack(metadata)
 		return err
 	}
-	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
+	b.Broadcast = func(req contrib.SubscribeRequest) broker.Tail { return &tail{driver: d, req: req} }
 	// By default, a queue can still be one that Dapr or an earlier release has declared, which ends without a consumer.
 	keepsQueues := d.permanenceChosen || d.QueueDeclareMode == passiveMode
 	b.Durable = keepsQueues && !d.AutoAck
 	if !d.RequeueInFailure {
 		// The sidecar makes the declared retries. So the event is rejected from its own queue, to which
 		// the dead-letter exchange and the server's policies belong.
-		b.Redelivery = pubsub.Uncounted
+		b.Redelivery = broker.Uncounted
 	}
 	if d.PrefetchCount > 0 {
 		b.Window = d.PrefetchCount

@@ -14,7 +14,8 @@ import (
 	"github.com/google/uuid"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
@@ -50,15 +51,15 @@ type session struct {
 	whyLost func() error
 }
 
-// Receive implements pubsub.Receiver.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Receiver.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	queue := d.queueName(req)
 	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-"), memory: eventmemory.Of(ctx)}
 	return s.receive(ctx, req)
 }
 
 // receive subscribes, and returns the session's events.
-func (s *session) receive(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+func (s *session) receive(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	if at := s.reconnectAt.Load(); at != nil {
 		backoff.Sleep(ctx, time.Until(*at))
 	}
@@ -220,8 +221,8 @@ func forEach[M any](ctx context.Context, messages <-chan M, f func(M)) {
 }
 
 // read returns the events of both queues. Its goroutines end with ctx.
-func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib.SubscribeRequest) iter.Seq2[*pubsub.Delivery, error] {
-	deliveries := make(chan *pubsub.Delivery)
+func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib.SubscribeRequest) iter.Seq2[*broker.Delivery, error] {
+	deliveries := make(chan *broker.Delivery)
 	lost := make(chan error, 2)
 	send := func(m *incoming) {
 		select {
@@ -255,7 +256,7 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 	}
 	each(s.fresh, func(m *amqp.Delivery) { send(&incoming{Delivery: *m, acknowledged: s.AutoAck || s.exclusive}) })
 	if s.failed == nil {
-		return pubsub.Channel(ctx, deliveries, lost)
+		return broker.Channel(ctx, deliveries, lost)
 	}
 	waiting := pull.NewDelayQueue[*incoming]()
 	each(s.failed, func(m *amqp.Delivery) {
@@ -274,16 +275,16 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 			send(m)
 		}
 	})
-	return pubsub.Channel(ctx, deliveries, lost)
+	return broker.Channel(ctx, deliveries, lost)
 }
 
-func (s *session) delivery(ctx context.Context, m *incoming) *pubsub.Delivery {
+func (s *session) delivery(ctx context.Context, m *incoming) *broker.Delivery {
 	id, _ := m.Headers[idHeader].(string)
 	if id == "" && m.MessageId != "" { // the body counts too, because a publisher may use one ID for several messages
 		id = uuid.NewSHA1(uuid.NewSHA1(uuid.Nil, []byte(m.MessageId)), m.Body).String()
 	}
 	id = cmp.Or(id, uuid.NewString())
-	event := &pubsub.Delivery{
+	event := &broker.Delivery{
 		NewMessage: &contrib.NewMessage{Topic: s.topic, Data: m.Body, Metadata: s.metadata(m)}, Failures: int(m.failures()), ID: id,
 		Acknowledge: m.acknowledge,
 		Postpone:    func(pause time.Duration) error { return s.postpone(ctx, m, id, pause) },
@@ -298,7 +299,7 @@ func (s *session) delivery(ctx context.Context, m *incoming) *pubsub.Delivery {
 func (s *session) metadata(m *incoming) map[string]string {
 	packed, _ := m.Headers[events.PackedHeader].(string)
 	all := events.UnpackMetadata(packed)
-	for _, name := range pubsub.ContextHeaders {
+	for _, name := range envelope.ContextHeaders {
 		if value, _ := m.Headers[name].(string); value != "" {
 			all[name] = value
 		}

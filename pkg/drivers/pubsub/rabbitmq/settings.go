@@ -16,7 +16,6 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 )
 
@@ -85,18 +84,18 @@ func readSettings(properties map[string]string, isTemporary bool) (settings, err
 	if err := kitmetadata.DecodeMetadata(properties, &s); err != nil {
 		return s, err
 	}
-	s.permanenceChosen = !s.DeletedWhenUnused && pubsub.Setting(properties, "deletedWhenUnused") != ""
+	s.permanenceChosen = !s.DeletedWhenUnused && broker.Setting(properties, "deletedWhenUnused") != ""
 	s.ExchangeDeclareMode = strings.ToLower(cmp.Or(s.ExchangeDeclareMode, declareMode))
 	s.QueueDeclareMode = strings.ToLower(cmp.Or(s.QueueDeclareMode, declareMode))
 	if s.QueueDeclareMode == passiveMode {
 		s.ignored = given(properties, "enableDeadLetter", "maxLen", "maxLenBytes")
 		s.EnableDeadLetter = false // the queue may have no dead-letter exchange, so failed events are retried by default
 	}
-	s.prefetchChosen = pubsub.Setting(properties, "prefetchCount") != ""
+	s.prefetchChosen = broker.Setting(properties, "prefetchCount") != ""
 	if !s.prefetchChosen {
 		s.PrefetchCount = defaultPrefetch
 	}
-	if pubsub.Setting(properties, "requeueInFailure") == "" {
+	if broker.Setting(properties, "requeueInFailure") == "" {
 		// Dapr's default is false, which loses a failed event unless there is a dead-letter queue.
 		s.RequeueInFailure = !s.EnableDeadLetter
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 )
 
@@ -34,8 +34,8 @@ type keptQueue struct {
 	deletion *time.Timer
 }
 
-// Receive implements pubsub.Tail.
-func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Tail.
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	s := &session{driver: t.driver, topic: t.req.Topic, exclusive: true, memory: eventmemory.Of(ctx)}
 	if kept := t.takeKept(); kept != nil {
 		s.queue = kept.name

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -35,7 +35,7 @@ func numbered(prefix string, n int) (names []string) {
 // subscribeToAll returns a function that sends an event through each topic.
 func subscribeToAll(t *testing.T, d *driver, topics []string) (exchange func()) {
 	t.Helper()
-	next := make(map[string]func() *pubsub.Delivery)
+	next := make(map[string]func() *broker.Delivery)
 	for _, topic := range topics {
 		next[topic], _ = subscribeTo(t, d, contrib.SubscribeRequest{Topic: topic}, false)
 	}
@@ -182,7 +182,7 @@ func TestABatchNeedsFewRoundTrips(t *testing.T) {
 	}), limit, "publish")
 
 	next, _ := subscribeTo(t, d, contrib.SubscribeRequest{Topic: "t", BulkSubscribeConfig: contrib.BulkSubscribeConfig{MaxMessagesCount: 100}}, false)
-	var all []*pubsub.Delivery
+	var all []*broker.Delivery
 	for _, id := range numbered("", events) {
 		event := next()
 		require.Equal(t, id, string(event.Data))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -42,7 +42,7 @@ func (d *driver) renewHold(ctx context.Context, topic, name, after string) {
 
 // temporaryGroups renews the holds of a temporary consumerID while the component is open, also while its app is down.
 type temporaryGroups struct {
-	groups   sync.Map // the keys are of the type pubsub.Subscriber
+	groups   sync.Map // the keys are of the type broker.Subscriber
 	stop     context.CancelFunc
 	renewing sync.WaitGroup
 }
@@ -53,7 +53,7 @@ func (d *driver) holdTemporaryGroups(ctx context.Context) {
 	d.temporary.renewing.Go(func() {
 		for backoff.Sleep(ctx, renewInterval) {
 			for key := range d.temporary.groups.Range {
-				group := key.(pubsub.Subscriber)
+				group := key.(broker.Subscriber)
 				d.renewHold(ctx, group.Topic, group.Consumer, "")
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
@@ -24,10 +24,10 @@ const (
 	maxCounted = 10_000
 )
 
-var _ pubsub.Inspector = (*driver)(nil)
+var _ broker.Inspector = (*driver)(nil)
 
-// Subscribers implements pubsub.Inspector.
-func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Subscriber, err error) {
+// Subscribers implements broker.Inspector.
+func (d *driver) Subscribers(ctx context.Context, topic string) (all []broker.Subscriber, err error) {
 	topics := map[string]bool{topic: true}
 	listsAll := topic == ""
 	if listsAll {
@@ -43,7 +43,7 @@ func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Su
 		}
 		for _, g := range groups {
 			if !listsAll || !isWildcardGroup(g.Name) { // the group in the wildcard's own stream stands for those
-				all = append(all, pubsub.Subscriber{Topic: topic, Consumer: g.Name})
+				all = append(all, broker.Subscriber{Topic: topic, Consumer: g.Name})
 			}
 		}
 	}
@@ -84,7 +84,7 @@ func groupsOf(ctx context.Context, c *redisclient.Client, topic string) ([]redis
 	return groups, err
 }
 
-func (d *driver) group(ctx context.Context, s pubsub.Subscriber) (*redis.XInfoGroup, error) {
+func (d *driver) group(ctx context.Context, s broker.Subscriber) (*redis.XInfoGroup, error) {
 	groups, err := groupsOf(ctx, d.client, s.Topic)
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (d *driver) group(ctx context.Context, s pubsub.Subscriber) (*redis.XInfoGr
 }
 
 // backlogIn counts the events that a group has not acknowledged in one stream.
-func (d *driver) backlogIn(ctx context.Context, s pubsub.Subscriber) (topicapi.Count, error) {
+func (d *driver) backlogIn(ctx context.Context, s broker.Subscriber) (topicapi.Count, error) {
 	g, err := d.group(ctx, s)
 	if err != nil {
 		return topicapi.Count{}, err
@@ -120,7 +120,7 @@ func (d *driver) backlogIn(ctx context.Context, s pubsub.Subscriber) (topicapi.C
 	if count.Events == 0 {
 		return count, nil
 	}
-	pending, err := pendingAfter(ctx, d.client, s, pubsub.Position{}, "+", 1)
+	pending, err := pendingAfter(ctx, d.client, s, broker.Position{}, "+", 1)
 	if len(pending) > 0 || err != nil {
 		for _, id := range pending {
 			count.Oldest = timeOf(position(id))
@@ -134,7 +134,7 @@ func (d *driver) backlogIn(ctx context.Context, s pubsub.Subscriber) (topicapi.C
 	return count, err
 }
 
-func pendingAfter(ctx context.Context, c *redisclient.Client, s pubsub.Subscriber, after pubsub.Position, last string, n int64) (ids []string, err error) {
+func pendingAfter(ctx context.Context, c *redisclient.Client, s broker.Subscriber, after broker.Position, last string, n int64) (ids []string, err error) {
 	pending, err := c.XPendingExt(ctx, &redis.XPendingExtArgs{Stream: s.Topic, Group: s.Consumer, Start: following(after), End: last, Count: n}).Result()
 	if errors.Is(err, redis.Nil) {
 		return nil, nil
@@ -146,8 +146,8 @@ func pendingAfter(ctx context.Context, c *redisclient.Client, s pubsub.Subscribe
 }
 
 // waitingIn returns the events that a group has not acknowledged in one stream.
-func (d *driver) waitingIn(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
-	return func(yield func(*pubsub.Stored, error) bool) {
+func (d *driver) waitingIn(ctx context.Context, s broker.Subscriber, after broker.Position) iter.Seq2[*broker.Stored, error] {
+	return func(yield func(*broker.Stored, error) bool) {
 		g, err := d.group(ctx, s)
 		for more := true; more && err == nil; {
 			var ids []string
@@ -180,8 +180,8 @@ func (d *driver) waitingIn(ctx context.Context, s pubsub.Subscriber, after pubsu
 }
 
 // storedIn returns the events of one stream.
-func (d *driver) storedIn(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
-	return func(yield func(*pubsub.Stored, error) bool) {
+func (d *driver) storedIn(ctx context.Context, topic string, after broker.Position) iter.Seq2[*broker.Stored, error] {
+	return func(yield func(*broker.Stored, error) bool) {
 		var err error
 		// Events can be large, and the caller may want only a few.
 		for n := int64(2); err == nil; n = min(2*n, peekBatch) {
@@ -202,7 +202,7 @@ func (d *driver) storedIn(ctx context.Context, topic string, after pubsub.Positi
 }
 
 // purgeIn acknowledges all events of one stream for a group.
-func (d *driver) purgeIn(ctx context.Context, s pubsub.Subscriber) error {
+func (d *driver) purgeIn(ctx context.Context, s broker.Subscriber) error {
 	topic := s.Topic
 	server, err := d.client.Primary(ctx, topic)
 	if err != nil {
@@ -222,7 +222,7 @@ func (d *driver) purgeIn(ctx context.Context, s pubsub.Subscriber) error {
 		return err
 	}
 	for {
-		ids, err := pendingAfter(ctx, d.client, s, pubsub.Position{}, end, page)
+		ids, err := pendingAfter(ctx, d.client, s, broker.Position{}, end, page)
 		if err != nil {
 			return err
 		}
@@ -236,8 +236,8 @@ func (d *driver) purgeIn(ctx context.Context, s pubsub.Subscriber) error {
 	}
 }
 
-// Unsubscribe implements pubsub.Inspector.
-func (d *driver) Unsubscribe(ctx context.Context, s pubsub.Subscriber) error {
+// Unsubscribe implements broker.Inspector.
+func (d *driver) Unsubscribe(ctx context.Context, s broker.Subscriber) error {
 	groups, _, err := d.groupsBehind(ctx, s)
 	if err != nil {
 		return err
@@ -261,8 +261,8 @@ func (d *driver) trimAfterDrop(ctx context.Context, topic string) {
 	d.warnOfTrim(ctx, topic, err)
 }
 
-// Release implements pubsub.Inspector.
-func (d *driver) Release(ctx context.Context, topic string, at pubsub.Position) error {
+// Release implements broker.Inspector.
+func (d *driver) Release(ctx context.Context, topic string, at broker.Position) error {
 	if d.retentionChosen {
 		return nil
 	}
@@ -278,7 +278,7 @@ func (d *driver) Release(ctx context.Context, topic string, at pubsub.Position) 
 // noteKey can be neither a topic nor the key of an app, whose id comes before the first ||.
 func noteKey(topic, name string) string { return "||replayed||" + topic + "||" + name }
 
-// Note implements pubsub.Inspector.
+// Note implements broker.Inspector.
 func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
 	text, err := d.client.Get(ctx, noteKey(topic, name)).Result()
 	if errors.Is(err, redis.Nil) {
@@ -287,22 +287,22 @@ func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
 	return text, err
 }
 
-// SetNote implements pubsub.Inspector.
+// SetNote implements broker.Inspector.
 func (d *driver) SetNote(ctx context.Context, topic, name, text string) error {
 	return d.client.Set(ctx, noteKey(topic, name), text, 0).Err()
 }
 
-func stored(topic string, m redis.XMessage) *pubsub.Stored {
+func stored(topic string, m redis.XMessage) *broker.Stored {
 	at := position(m.ID)
-	return &pubsub.Stored{Delivery: pubsub.Delivery{NewMessage: message(topic, m), ID: m.ID}, Position: at, Time: timeOf(at)}
+	return &broker.Stored{Delivery: broker.Delivery{NewMessage: message(topic, m), ID: m.ID}, Position: at, Time: timeOf(at)}
 }
 
-func position(id string) pubsub.Position {
+func position(id string) broker.Position {
 	at, number := splitID(id)
-	return pubsub.Position{Major: at, Minor: number}
+	return broker.Position{Major: at, Minor: number}
 }
 
 // following returns the least ID after a position.
-func following(p pubsub.Position) string { return fmt.Sprintf("%d-%d", p.Major, p.Minor+1) }
+func following(p broker.Position) string { return fmt.Sprintf("%d-%d", p.Major, p.Minor+1) }
 
-func timeOf(p pubsub.Position) time.Time { return time.UnixMilli(int64(p.Major)).UTC() }
+func timeOf(p broker.Position) time.Time { return time.UnixMilli(int64(p.Major)).UTC() }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -25,7 +25,7 @@ const (
 )
 
 // readNew waits for events that Redis has not delivered to any instance. It may return none.
-func (s *session) readNew(ctx context.Context) ([]*pubsub.Delivery, error) {
+func (s *session) readNew(ctx context.Context) ([]*broker.Delivery, error) {
 	for start := time.Now(); time.Since(start) < readWait; {
 		all, err := s.read(ctx, max(time.Since(start), shortestPause))
 		if len(all) > 0 || err != nil {
@@ -47,7 +47,7 @@ func (s *session) readNew(ctx context.Context) ([]*pubsub.Delivery, error) {
 }
 
 // sleep leaves the topic to the watcher until it grows. It returns the events that come before the watcher takes over.
-func (s *session) sleep(ctx context.Context) ([]*pubsub.Delivery, error) {
+func (s *session) sleep(ctx context.Context) ([]*broker.Delivery, error) {
 	w := s.reader.watcher
 	_, done, err := s.memory.Reserve(ctx, 1) // Redis sends the whole event with its ID.
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *session) lastID(ctx context.Context) (string, error) {
 }
 
 // read waits at the server for new events. If all connections for that are in use, it polls with the pause.
-func (s *session) read(ctx context.Context, pause time.Duration) ([]*pubsub.Delivery, error) {
+func (s *session) read(ctx context.Context, pause time.Duration) ([]*broker.Delivery, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -121,7 +121,7 @@ func (s *session) read(ctx context.Context, pause time.Duration) ([]*pubsub.Deli
 }
 
 // poll returns the new events that there are. If there are none, it returns after the pause.
-func (s *session) poll(ctx context.Context, pause time.Duration) ([]*pubsub.Delivery, error) {
+func (s *session) poll(ctx context.Context, pause time.Duration) ([]*broker.Delivery, error) {
 	const noBlock = -1
 	count, done, err := s.memory.Reserve(ctx, s.batch)
 	if err != nil {
@@ -147,7 +147,7 @@ func (s *session) readCommand(ctx context.Context, to redis.StreamCmdable, count
 }
 
 // holdNew converts the result of readCommand.
-func (s *session) holdNew(ctx context.Context, streams []redis.XStream, err error) (all []*pubsub.Delivery, _ error) {
+func (s *session) holdNew(ctx context.Context, streams []redis.XStream, err error) (all []*broker.Delivery, _ error) {
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (s *session) holdNew(ctx context.Context, streams []redis.XStream, err erro
 
 // readPostponed waits until events are due, and returns a batch of them. It leaves out those that were deleted from the
 // stream, or that it offers to all instances.
-func (s *session) readPostponed(ctx context.Context) (all []*pubsub.Delivery, err error) {
+func (s *session) readPostponed(ctx context.Context) (all []*broker.Delivery, err error) {
 	first, ok := s.postponed.Next(ctx)
 	if !ok {
 		return nil, ctx.Err()

@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 )
 
@@ -35,13 +35,13 @@ type reader struct {
 
 // newReader connects at the first command.
 func newReader(ctx context.Context, log logger.Logger, connection map[string]string) (*reader, error) {
-	properties := pubsub.WithDefaults(connection, map[string]string{"readTimeout": "5s"})
+	properties := broker.WithDefaults(connection, map[string]string{"readTimeout": "5s"})
 	// If a response is lost, Redis does not send its events again to the next read of new ones. So the
 	// client must not repeat a read, but report the error, and the caller begins again.
-	pubsub.Replace(properties, "redisMaxRetries", "-1")
+	broker.Replace(properties, "redisMaxRetries", "-1")
 	// Blocking reads would use up a smaller pool. The user's settings are for publishing.
-	pubsub.Replace(properties, "poolSize", strconv.Itoa(maxReaderConnections))
-	pubsub.Replace(properties, "minIdleConns", "0")
+	broker.Replace(properties, "poolSize", strconv.Itoa(maxReaderConnections))
+	broker.Replace(properties, "minIdleConns", "0")
 	client, err := redisclient.ForStore(ctx, properties)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,6 @@ import (
 	"github.com/dapr/kit/logger"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/drivers/client/redisclient"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
@@ -48,13 +47,13 @@ type driver struct {
 
 	mu sync.Mutex
 	// unreleased has, by group, the consumers of sessions that could not release their events.
-	unreleased map[pubsub.Subscriber][]string
+	unreleased map[broker.Subscriber][]string
 }
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
 	return &driver{
-		log: l, unreleased: make(map[pubsub.Subscriber][]string),
+		log: l, unreleased: make(map[broker.Subscriber][]string),
 		trimming: make(chan struct{}, 1), trimWarning: rate.Sometimes{Interval: time.Hour},
 	}
 }
@@ -69,7 +68,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if d.maxLen > 0 && d.ttl > 0 {
 		d.log.Warn("streamTTL has no effect, because maxLenApprox is set: remove one of them")
 	}
-	d.client, err = redisclient.ForStore(ctx, pubsub.WithDefaults(connection, map[string]string{"readTimeout": "30s", "redisMinRetryInterval": "8ms"}))
+	d.client, err = redisclient.ForStore(ctx, broker.WithDefaults(connection, map[string]string{"readTimeout": "30s", "redisMinRetryInterval": "8ms"}))
 	if err != nil {
 		return err
 	}
@@ -106,12 +105,12 @@ func (d *driver) Close() (err error) {
 // Features implements contrib.PubSub.
 func (d *driver) Features() []contrib.Feature { return nil }
 
-// Behaviour implements pubsub.Declarer.
-func (d *driver) Behaviour() pubsub.Behaviour {
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(d.concurrency, standardConcurrency), CheckTopic: checkTopic}
+// Behaviour implements broker.Declarer.
+func (d *driver) Behaviour() broker.Behaviour {
+	b := broker.Behaviour{Redelivery: broker.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(d.concurrency, standardConcurrency), CheckTopic: checkTopic}
 	b.Matches = topicapi.Matches
 	b.ReportsWildcard = true
-	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail {
+	b.Broadcast = func(req contrib.SubscribeRequest) broker.Tail {
 		if topicapi.HasWildcard(req.Topic) {
 			return &wildcardTail{driver: d, req: req, tails: make(map[string]*tail)}
 		}

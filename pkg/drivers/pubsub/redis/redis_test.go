@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -31,7 +31,7 @@ func openWith(t *testing.T, address string, settings map[string]string) *driver 
 	t.Helper()
 	d := New(telemetry.ForDriver(telemetry.Discard())).(*driver)
 	t.Cleanup(func() { _ = d.Close() })
-	settings = pubsub.WithDefaults(settings, map[string]string{"redisHost": address, "consumerID": "app", "redeliverInterval": "50ms", "readTimeout": "1m"})
+	settings = broker.WithDefaults(settings, map[string]string{"redisHost": address, "consumerID": "app", "redeliverInterval": "50ms", "readTimeout": "1m"})
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}}))
 	return d
 }
@@ -74,7 +74,7 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 	for {
 		events, end, err := subscriber.Receive(t.Context(), contrib.SubscribeRequest{Topic: "t"}, true)
 		require.NoError(t, err)
-		var first *pubsub.Delivery
+		var first *broker.Delivery
 		for event, err := range events {
 			if err == nil {
 				first = event
@@ -90,12 +90,12 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 }
 
 // subscribe returns a function that waits for the next event.
-func subscribe(t *testing.T, d *driver, ordered bool) (next func() *pubsub.Delivery, end func()) {
+func subscribe(t *testing.T, d *driver, ordered bool) (next func() *broker.Delivery, end func()) {
 	t.Helper()
 	return subscribeTo(t, d, contrib.SubscribeRequest{Topic: "t"}, ordered)
 }
 
-func subscribeTo(t *testing.T, d *driver, req contrib.SubscribeRequest, ordered bool) (next func() *pubsub.Delivery, end func()) {
+func subscribeTo(t *testing.T, d *driver, req contrib.SubscribeRequest, ordered bool) (next func() *broker.Delivery, end func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	events, unsubscribe, err := d.Receive(ctx, req, ordered)
@@ -107,7 +107,7 @@ func subscribeTo(t *testing.T, d *driver, req contrib.SubscribeRequest, ordered 
 		unsubscribe()
 	})
 	t.Cleanup(end)
-	return func() *pubsub.Delivery {
+	return func() *broker.Delivery {
 		t.Helper()
 		event, err, ok := pull()
 		require.True(t, ok, "no event arrives")
@@ -300,7 +300,7 @@ func TestRedisCountsTheEventsOfAStoppedApp(t *testing.T) {
 	}
 	requireCounts := func(lag, pending int64) {
 		t.Helper()
-		g, err := d.group(t.Context(), pubsub.Subscriber{Topic: "t", Consumer: "app"})
+		g, err := d.group(t.Context(), broker.Subscriber{Topic: "t", Consumer: "app"})
 		require.NoError(t, err)
 		require.Equal(t, []int64{lag, pending}, []int64{g.Lag, g.Pending})
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
@@ -104,7 +103,7 @@ func (d *driver) LargestHolder(ctx context.Context) (largest topicapi.Holder, fo
 	least := "" // the ID up to which the slowest group has acknowledged all entries
 	for _, g := range all.groups {
 		done := g.LastDeliveredID
-		pending, _ := pendingAfter(ctx, d.client, pubsub.Subscriber{Topic: largest.Topic, Consumer: g.Name}, pubsub.Position{}, "+", 1)
+		pending, _ := pendingAfter(ctx, d.client, broker.Subscriber{Topic: largest.Topic, Consumer: g.Name}, broker.Position{}, "+", 1)
 		if len(pending) > 0 {
 			done = previousID(pending[0])
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
@@ -54,7 +55,7 @@ func TestHandledEventsAreRemovedAroundOneThatWaits(t *testing.T) {
 func TestDeadLettersStayUntilTheyAreReleased(t *testing.T) {
 	t.Parallel()
 	d, ctx := openWith(t, servers.Redis(t), nil), t.Context()
-	publishPhotos(t, d, "dead", 2, map[string]string{pubsub.OriginKey: "{}"})
+	publishPhotos(t, d, "dead", 2, map[string]string{envelope.OriginKey: "{}"})
 	publishPhotos(t, d, "dead", 3, nil)
 	_, err := d.trim(ctx, "dead", 0, true)
 	require.NoError(t, err)
@@ -99,7 +100,7 @@ func TestAFullServerRefusesOnlyTheTopicThatFillsIt(t *testing.T) {
 	require.NoError(t, b.Components().Open(ctx, component.Spec{Name: "p", Type: "pubsub.trimmed", Version: "v1", Metadata: map[string]string{"redisHost": server}}))
 	t.Cleanup(func() { require.NoError(t, b.Components().Close(context.WithoutCancel(ctx), "p")) })
 	publish := func(topic string) error {
-		return b.Publish(ctx, "p", topic, pubsub.Event{Data: photo, Metadata: map[string]string{"rawPayload": "true"}})
+		return b.Publish(ctx, "p", topic, envelope.Event{Data: photo, Metadata: map[string]string{"rawPayload": "true"}})
 	}
 	const plenty = 500
 
@@ -117,7 +118,7 @@ func TestAFullServerRefusesOnlyTheTopicThatFillsIt(t *testing.T) {
 	require.EqualValues(t, accepted, client.XLen(ctx, "orders").Val())
 	require.NoError(t, client.XAdd(ctx, &redis.XAddArgs{Stream: "other", Values: []string{"data", "x"}}).Err(), "other topics have room")
 
-	require.NoError(t, openWith(t, server, nil).Unsubscribe(ctx, pubsub.Subscriber{Topic: "orders", Consumer: "billing"}))
+	require.NoError(t, openWith(t, server, nil).Unsubscribe(ctx, broker.Subscriber{Topic: "orders", Consumer: "billing"}))
 	require.NoError(t, client.XGroupCreate(ctx, "other", "billing", "0").Err())
 	for range plenty {
 		require.NoError(t, publish("photos"), "a topic without subscribers loses its oldest events")

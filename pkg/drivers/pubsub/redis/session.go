@@ -13,7 +13,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/drivers/pubsub/pull"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
@@ -63,8 +64,8 @@ func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, ha
 	return pull.Subscribe(ctx, d, req, handler, d.log, redis.ErrClosed)
 }
 
-// Receive implements pubsub.Receiver.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Receiver.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	if topicapi.HasWildcard(req.Topic) {
 		return d.receiveWildcard(ctx, req, ordered)
 	}
@@ -77,7 +78,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 }
 
 // ReceiveAndTrim implements broker.Trimmer.
-func (d *driver) ReceiveAndTrim(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+func (d *driver) ReceiveAndTrim(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	s, err := d.newSession(ctx, req, d.consumerID)
 	if err != nil {
 		return nil, nil, err
@@ -88,12 +89,12 @@ func (d *driver) ReceiveAndTrim(ctx context.Context, req contrib.SubscribeReques
 }
 
 // start reads the topic until ctx ends.
-func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func()) {
+func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*broker.Delivery, error], end func()) {
 	// The session must look alive as long as the app has its events, which can be longer than ctx.
 	alive, stopHeartbeat := context.WithCancel(context.WithoutCancel(ctx))
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	deliveries := make(chan *pubsub.Delivery)
+	deliveries := make(chan *broker.Delivery)
 	failed := make(chan error, 1)
 	repeat := func(ctx context.Context, step func(context.Context) error) {
 		running.Go(func() {
@@ -110,7 +111,7 @@ func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pu
 			}
 		})
 	}
-	deliver := func(ctx context.Context, all []*pubsub.Delivery, err error) error {
+	deliver := func(ctx context.Context, all []*broker.Delivery, err error) error {
 		for i, event := range all {
 			all[i] = nil // A settled event must not stay in memory for the rest of its batch.
 			select {
@@ -148,7 +149,7 @@ func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pu
 			return step(ctx)
 		})
 	}
-	return pubsub.Channel(ctx, deliveries, failed), func() {
+	return broker.Channel(ctx, deliveries, failed), func() {
 		stop()
 		stopHeartbeat()
 		running.Wait()
@@ -167,7 +168,7 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest, g
 	})
 	exists := err == nil || redis.HasErrorPrefix(err, "BUSYGROUP")
 	if isOutOfMemory(err) { // A full server refuses the command even for an existing group, which must read to make room.
-		_, missing := d.group(ctx, pubsub.Subscriber{Topic: req.Topic, Consumer: group})
+		_, missing := d.group(ctx, broker.Subscriber{Topic: req.Topic, Consumer: group})
 		exists = missing == nil
 	}
 	if !exists {
@@ -175,7 +176,7 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest, g
 		return nil, fmt.Errorf("create the consumer group %s: %w", group, err)
 	}
 	if d.temporary != nil {
-		d.temporary.groups.Store(pubsub.Subscriber{Topic: req.Topic, Consumer: group}, nil)
+		d.temporary.groups.Store(broker.Subscriber{Topic: req.Topic, Consumer: group}, nil)
 		d.renewHold(ctx, req.Topic, group, "")
 	}
 	return &session{
@@ -185,8 +186,8 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest, g
 	}, nil
 }
 
-func (s *session) subscriber() pubsub.Subscriber {
-	return pubsub.Subscriber{Topic: s.topic, Consumer: s.group}
+func (s *session) subscriber() broker.Subscriber {
+	return broker.Subscriber{Topic: s.topic, Consumer: s.group}
 }
 
 // batchOf returns how many events a subscription reads at a time.
@@ -199,22 +200,22 @@ func (s *session) acknowledge(ctx context.Context, ids ...string) error {
 	return err
 }
 
-func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.Delivery {
+func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *broker.Delivery {
 	id := e.id
 	failures := e.failures
 	converted := message(s.topic, m)
 	size := len(converted.Data)
 	s.memory.Arrived(size)
-	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
+	delete(converted.Metadata, envelope.OriginKey) // it is not for the subscribers of a dead-letter topic
 	if s.tail != nil {
-		return &pubsub.Delivery{NewMessage: converted, ID: id}
+		return &broker.Delivery{NewMessage: converted, ID: id}
 	}
 	s.held.Store(id, true)
 	postpone := func(pause time.Duration) {
 		s.held.Delete(id)
 		s.postponed.Add(entry{id: id, failures: failures + 1, since: e.since, due: time.Now().Add(pause)}, pause)
 	}
-	return &pubsub.Delivery{
+	return &broker.Delivery{
 		NewMessage: converted, ID: id, Failures: failures,
 		Acknowledge: func() error {
 			err := s.acknowledge(context.WithoutCancel(ctx), id)

@@ -10,7 +10,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/text/schedule"
 )
 
@@ -38,10 +38,10 @@ type settings struct {
 
 // decode returns the settings of the broker, and the properties that are left for the connection.
 func decode(properties map[string]string) (s settings, connection map[string]string, err error) {
-	s.consumerID = pubsub.Setting(properties, contrib.RuntimeConsumerIDKey)
-	s.mode = contrib.ConcurrencyMode(pubsub.Setting(properties, contrib.ConcurrencyKey))
-	s.timeoutChosen = pubsub.Setting(properties, "processingTimeout") != ""
-	s.retentionChosen = pubsub.Setting(properties, "maxLenApprox") != "" || pubsub.Setting(properties, "streamTTL") != ""
+	s.consumerID = broker.Setting(properties, contrib.RuntimeConsumerIDKey)
+	s.mode = contrib.ConcurrencyMode(broker.Setting(properties, contrib.ConcurrencyKey))
+	s.timeoutChosen = broker.Setting(properties, "processingTimeout") != ""
+	s.retentionChosen = broker.Setting(properties, "maxLenApprox") != "" || broker.Setting(properties, "streamTTL") != ""
 	connection = maps.Clone(properties)
 	remove := func(field string) { // the client would refuse some values that are valid here
 		maps.DeleteFunc(connection, func(name, _ string) bool { return strings.EqualFold(name, field) })
@@ -72,7 +72,7 @@ func decode(properties map[string]string) (s settings, connection map[string]str
 
 // duration reads a time with a unit, a number of days such as 30d, or a number of milliseconds.
 func duration(properties map[string]string, field string, standard time.Duration) (time.Duration, error) {
-	value := pubsub.Setting(properties, field)
+	value := broker.Setting(properties, field)
 	if value == "" {
 		return standard, nil
 	}
@@ -94,7 +94,7 @@ func duration(properties map[string]string, field string, standard time.Duration
 
 // count reads a whole number. A missing or negative one is 0.
 func count(properties map[string]string, field string) (int, error) {
-	value := pubsub.Setting(properties, field)
+	value := broker.Setting(properties, field)
 	if value == "" {
 		return 0, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -25,8 +25,8 @@ type tail struct {
 	after string
 }
 
-// Receive implements pubsub.Tail.
-func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Tail.
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	d := t.driver
 	server, err := d.reader.client.Primary(ctx, t.req.Topic)
 	if err != nil {
@@ -45,7 +45,7 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, 
 		d.log.Warnf("this replica may have missed events of the topic %s, because the stream was trimmed beyond the position of its broadcast subscription", t.req.Topic)
 	}
 	progress := t.hold(ctx)
-	return func(yield func(*pubsub.Delivery, error) bool) {
+	return func(yield func(*broker.Delivery, error) bool) {
 		for ctx.Err() == nil {
 			all, err := s.readNew(ctx)
 			if err != nil && ctx.Err() == nil {
@@ -105,7 +105,7 @@ func (t *tail) hold(ctx context.Context) *tailHold {
 	return h
 }
 
-func (h *tailHold) advance(event *pubsub.Delivery) {
+func (h *tailHold) advance(event *broker.Delivery) {
 	h.after.Store(new(event.ID))
 	h.unreported += len(event.Data)
 	if h.unreported >= trimBytes {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
@@ -138,7 +138,7 @@ func (d *driver) trim(ctx context.Context, topic string, keep int64, short bool)
 	if !subscribed && !short {
 		return result, nil
 	}
-	mark := `"` + pubsub.OriginKey + `"`
+	mark := `"` + envelope.OriginKey + `"`
 	if subscribed && short {
 		mark = ""
 	}

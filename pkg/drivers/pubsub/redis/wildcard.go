@@ -12,7 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -34,11 +34,11 @@ const groupSeparator = "||"
 
 // groupIn returns the group with which a subscription reads one of its streams. A wildcard needs groups of its own, because
 // the app's subscription to the topic itself gets each event too.
-func groupIn(stream string, s pubsub.Subscriber) pubsub.Subscriber {
+func groupIn(stream string, s broker.Subscriber) broker.Subscriber {
 	if stream == s.Topic {
 		return s
 	}
-	return pubsub.Subscriber{Topic: stream, Consumer: s.Consumer + groupSeparator + s.Topic}
+	return broker.Subscriber{Topic: stream, Consumer: s.Consumer + groupSeparator + s.Topic}
 }
 
 func isWildcardGroup(name string) bool {
@@ -64,12 +64,12 @@ func (d *driver) streamsOf(ctx context.Context, topic string) ([]string, error) 
 }
 
 // receiveWildcard is Receive for a topic with a wildcard.
-func (d *driver) receiveWildcard(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+func (d *driver) receiveWildcard(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (iter.Seq2[*broker.Delivery, error], func(), error) {
 	if ordered {
 		return nil, nil, errors.New("Redis keeps no order between the topics of a wildcard: remove orderedBy, or publish the events to one topic")
 	}
-	subscriber := pubsub.Subscriber{Topic: req.Topic, Consumer: d.consumerID}
-	return d.readMatching(ctx, req.Topic, func(ctx context.Context, stream string, _ bool) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+	subscriber := broker.Subscriber{Topic: req.Topic, Consumer: d.consumerID}
+	return d.readMatching(ctx, req.Topic, func(ctx context.Context, stream string, _ bool) (iter.Seq2[*broker.Delivery, error], func(), error) {
 		one := req
 		one.Topic = stream
 		s, err := d.newSession(ctx, one, groupIn(stream, subscriber).Consumer)
@@ -91,10 +91,10 @@ type wildcardTail struct {
 	hasBegun bool
 }
 
-// Receive implements pubsub.Tail.
-func (w *wildcardTail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+// Receive implements broker.Tail.
+func (w *wildcardTail) Receive(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	hadBegun := w.hasBegun
-	events, end, err = w.driver.readMatching(ctx, w.req.Topic, func(ctx context.Context, stream string, isNew bool) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+	events, end, err = w.driver.readMatching(ctx, w.req.Topic, func(ctx context.Context, stream string, isNew bool) (iter.Seq2[*broker.Delivery, error], func(), error) {
 		return w.receiveFrom(ctx, stream, isNew || hadBegun)
 	})
 	w.hasBegun = hadBegun || err == nil
@@ -102,7 +102,7 @@ func (w *wildcardTail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.De
 }
 
 // receiveFrom reads one stream. If that is younger than the subscription, all its events are new.
-func (w *wildcardTail) receiveFrom(ctx context.Context, stream string, isYounger bool) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+func (w *wildcardTail) receiveFrom(ctx context.Context, stream string, isYounger bool) (iter.Seq2[*broker.Delivery, error], func(), error) {
 	t := w.tails[stream]
 	if t == nil {
 		t = &tail{driver: w.driver, req: w.req}
@@ -113,7 +113,7 @@ func (w *wildcardTail) receiveFrom(ctx context.Context, stream string, isYounger
 		w.tails[stream] = t
 	}
 	events, end, err := t.Receive(ctx)
-	return func(yield func(*pubsub.Delivery, error) bool) {
+	return func(yield func(*broker.Delivery, error) bool) {
 		passed := t.after
 		for event, err := range events {
 			if !yield(event, err) {
@@ -126,7 +126,7 @@ func (w *wildcardTail) receiveFrom(ctx context.Context, stream string, isYounger
 }
 
 // streamReader begins to read a stream until ctx ends. isNew says that the first search has not found the stream.
-type streamReader func(ctx context.Context, stream string, isNew bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error)
+type streamReader func(ctx context.Context, stream string, isNew bool) (events iter.Seq2[*broker.Delivery, error], end func(), err error)
 
 // fanIn joins the events of the streams that a wildcard matches.
 type fanIn struct {
@@ -135,16 +135,16 @@ type fanIn struct {
 	read    streamReader
 	// ends has an entry for each stream that is being read. Only the search uses it, until running is done.
 	ends       map[string]func()
-	deliveries chan *pubsub.Delivery
+	deliveries chan *broker.Delivery
 	failed     chan error
 	running    sync.WaitGroup
 	warnOnce   sync.Once
 }
 
 // readMatching reads the streams that a pattern matches, also those that appear later. A failure of one ends all.
-func (d *driver) readMatching(ctx context.Context, pattern string, read streamReader) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+func (d *driver) readMatching(ctx context.Context, pattern string, read streamReader) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
 	ctx, stop := context.WithCancel(ctx)
-	f := &fanIn{driver: d, pattern: pattern, read: read, ends: make(map[string]func()), deliveries: make(chan *pubsub.Delivery), failed: make(chan error, 1)}
+	f := &fanIn{driver: d, pattern: pattern, read: read, ends: make(map[string]func()), deliveries: make(chan *broker.Delivery), failed: make(chan error, 1)}
 	end = func() {
 		stop()
 		f.running.Wait()
@@ -160,7 +160,7 @@ func (d *driver) readMatching(ctx context.Context, pattern string, read streamRe
 		return nil, nil, err
 	}
 	f.running.Go(func() { f.keepSearching(ctx, pause) })
-	return pubsub.Channel(ctx, f.deliveries, f.failed), end, nil
+	return broker.Channel(ctx, f.deliveries, f.failed), end, nil
 }
 
 func (f *fanIn) keepSearching(ctx context.Context, pause time.Duration) {
@@ -199,7 +199,7 @@ func (f *fanIn) search(ctx context.Context, isRepeated bool) (pause time.Duratio
 	return pause, nil
 }
 
-func (f *fanIn) pass(ctx context.Context, events iter.Seq2[*pubsub.Delivery, error]) {
+func (f *fanIn) pass(ctx context.Context, events iter.Seq2[*broker.Delivery, error]) {
 	for event, err := range events {
 		if err != nil {
 			f.fail(ctx, err)
@@ -215,7 +215,7 @@ func (f *fanIn) pass(ctx context.Context, events iter.Seq2[*pubsub.Delivery, err
 }
 
 // idAmong returns an ID that is unique among the streams of a subscription, each of which numbers its entries itself.
-func idAmong(subscribed string, event *pubsub.Delivery) string {
+func idAmong(subscribed string, event *broker.Delivery) string {
 	if event.Topic == subscribed {
 		return event.ID
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -20,7 +20,7 @@ func publishTo(t *testing.T, d *driver, topics ...string) {
 }
 
 // takeTopics acknowledges n events, and returns their topics.
-func takeTopics(t *testing.T, events iter.Seq2[*pubsub.Delivery, error], n int) (topics []string) {
+func takeTopics(t *testing.T, events iter.Seq2[*broker.Delivery, error], n int) (topics []string) {
 	t.Helper()
 	for event, err := range events {
 		require.NoError(t, err)
@@ -39,7 +39,7 @@ func takeTopics(t *testing.T, events iter.Seq2[*pubsub.Delivery, error], n int) 
 func TestAWildcardGetsOldAndNewTopics(t *testing.T) {
 	t.Parallel()
 	d := open(t, servers.Redis(t), "1m")
-	all := pubsub.Subscriber{Topic: "or[d]ers.*", Consumer: "app"}
+	all := broker.Subscriber{Topic: "or[d]ers.*", Consumer: "app"}
 	publishTo(t, d, "or[d]ers.old", "or[d]ers.too.deep", "orders.other", "or[d]ers.*")
 	direct, endDirect, err := d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "or[d]ers.old"}, false)
 	require.NoError(t, err)
@@ -61,7 +61,7 @@ func TestAWildcardGetsOldAndNewTopics(t *testing.T) {
 	publishTo(t, d, "or[d]ers.new", "or[d]ers.unseen")
 	require.EqualValues(t, 2, backlog())
 	var waiting []string
-	for event, err := range d.Waiting(t.Context(), all, pubsub.Position{}) {
+	for event, err := range d.Waiting(t.Context(), all, broker.Position{}) {
 		require.NoError(t, err)
 		waiting = append(waiting, event.Topic)
 	}
@@ -71,7 +71,7 @@ func TestAWildcardGetsOldAndNewTopics(t *testing.T) {
 
 	subscribers, err := d.Subscribers(t.Context(), "")
 	require.NoError(t, err)
-	assert.ElementsMatch(t, []pubsub.Subscriber{all, {Topic: "or[d]ers.old", Consumer: "app"}}, subscribers)
+	assert.ElementsMatch(t, []broker.Subscriber{all, {Topic: "or[d]ers.old", Consumer: "app"}}, subscribers)
 	require.NoError(t, d.Unsubscribe(t.Context(), all))
 	subscribers, err = d.Subscribers(t.Context(), "or[d]ers.new")
 	require.NoError(t, err)

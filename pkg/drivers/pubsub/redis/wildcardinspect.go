@@ -7,18 +7,18 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub"
+	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // groupsBehind returns a subscriber itself and, if its topic has a wildcard, its groups in the matching streams. unread has
 // the streams that the subscriber has not found yet.
-func (d *driver) groupsBehind(ctx context.Context, s pubsub.Subscriber) (groups []pubsub.Subscriber, unread []string, err error) {
+func (d *driver) groupsBehind(ctx context.Context, s broker.Subscriber) (groups []broker.Subscriber, unread []string, err error) {
 	all, err := d.streamsOf(ctx, s.Topic)
 	if err != nil {
 		return nil, nil, err
 	}
-	groups = []pubsub.Subscriber{s}
+	groups = []broker.Subscriber{s}
 	for _, stream := range all[1:] {
 		existing, err := groupsOf(ctx, d.client, stream)
 		if err != nil {
@@ -34,8 +34,8 @@ func (d *driver) groupsBehind(ctx context.Context, s pubsub.Subscriber) (groups 
 	return groups, unread, nil
 }
 
-// Backlog implements pubsub.Inspector.
-func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (total topicapi.Count, err error) {
+// Backlog implements broker.Inspector.
+func (d *driver) Backlog(ctx context.Context, s broker.Subscriber) (total topicapi.Count, err error) {
 	groups, unread, err := d.groupsBehind(ctx, s)
 	if err != nil {
 		return total, err
@@ -61,10 +61,10 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (total topica
 	return total, nil
 }
 
-// Waiting implements pubsub.Inspector.
-func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
+// Waiting implements broker.Inspector.
+func (d *driver) Waiting(ctx context.Context, s broker.Subscriber, after broker.Position) iter.Seq2[*broker.Stored, error] {
 	groups, unread, err := d.groupsBehind(ctx, s)
-	var all []iter.Seq2[*pubsub.Stored, error]
+	var all []iter.Seq2[*broker.Stored, error]
 	for _, g := range groups {
 		all = append(all, d.waitingIn(ctx, g, after))
 	}
@@ -74,19 +74,19 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 	return inOrder(s.Topic, all, err)
 }
 
-// Stored implements pubsub.Inspector.
-func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
+// Stored implements broker.Inspector.
+func (d *driver) Stored(ctx context.Context, topic string, after broker.Position) iter.Seq2[*broker.Stored, error] {
 	names, err := d.streamsOf(ctx, topic)
-	var all []iter.Seq2[*pubsub.Stored, error]
+	var all []iter.Seq2[*broker.Stored, error]
 	for _, stream := range names {
 		all = append(all, d.storedIn(ctx, stream, after))
 	}
 	return inOrder(topic, all, err)
 }
 
-// Purge implements pubsub.Inspector.
+// Purge implements broker.Inspector.
 func (d *driver) Purge(ctx context.Context, topic string) error {
-	s := pubsub.Subscriber{Topic: topic, Consumer: d.consumerID}
+	s := broker.Subscriber{Topic: topic, Consumer: d.consumerID}
 	groups, unread, err := d.groupsBehind(ctx, s)
 	if err != nil {
 		return err
@@ -108,16 +108,16 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 
 // inOrder merges the events of a subscription's streams by their positions, which begin with the time. If failure is not nil,
 // it yields only that.
-func inOrder(subscribed string, all []iter.Seq2[*pubsub.Stored, error], failure error) iter.Seq2[*pubsub.Stored, error] {
+func inOrder(subscribed string, all []iter.Seq2[*broker.Stored, error], failure error) iter.Seq2[*broker.Stored, error] {
 	type head struct {
-		event *pubsub.Stored
-		next  func() (*pubsub.Stored, error, bool)
+		event *broker.Stored
+		next  func() (*broker.Stored, error, bool)
 	}
-	return func(yield func(*pubsub.Stored, error) bool) {
+	return func(yield func(*broker.Stored, error) bool) {
 		var heads []head
 		err := failure
-		advance := func(next func() (*pubsub.Stored, error, bool)) {
-			var event *pubsub.Stored
+		advance := func(next func() (*broker.Stored, error, bool)) {
+			var event *broker.Stored
 			if err == nil {
 				event, err, _ = next()
 			}

@@ -169,7 +169,7 @@ func (*modelDriver) Features() []contrib.Feature {
 	return []contrib.Feature{contrib.FeatureETag, contrib.FeatureTransactional, contrib.FeatureKeysLike}
 }
 
-// UniqueETags implements state.UniqueETagger.
+// UniqueETags implements driver.UniqueETagger.
 func (*modelDriver) UniqueETags() map[string]string { return nil }
 
 func (d *modelDriver) Get(ctx context.Context, r *contrib.GetRequest) (*contrib.GetResponse, error) {
@@ -205,7 +205,7 @@ func (d *modelDriver) Multi(ctx context.Context, r *contrib.TransactionalStateRe
 	return d.do(ctx, true, func(m *Model) error { return m.commit(r.Operations) })
 }
 
-// MultiFenced implements state.FencedWriter, because the real drivers with an index know the ETags of their writes too.
+// MultiFenced implements driver.FencedWriter, because the real drivers with an index know the ETags of their writes too.
 func (d indexedDriver) MultiFenced(ctx context.Context, operations []contrib.TransactionalStateOperation) (string, error) {
 	var etag string
 	err := d.do(ctx, true, func(m *Model) error {
