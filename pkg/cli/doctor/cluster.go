@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -136,8 +135,8 @@ func (*Cluster) all(ctx context.Context, s *snapshot) []Finding {
 // Unreachable returns the finding for a cluster that cannot be reached.
 func Unreachable(err error) Finding {
 	f := problem("%v", err).WithFix("choose the cluster with --kubeconfig and --context; \"kubectl config get-contexts\" lists them")
-	if interruption := finding.InterruptionOf(f); interruption != "" { // it stays an error, because nothing was checked
-		f = problem("%s", interruption).WithFix("run \"dapr doctor\" again, or %s", f.Fix)
+	if f.Interruption != "" { // it stays an error, because nothing was checked
+		f = problem("%s", f.Interruption).WithFix("run \"dapr doctor\" again, or %s", f.Fix)
 	}
 	f.Check = clusterChecks[0].name
 	return f

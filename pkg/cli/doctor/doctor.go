@@ -45,7 +45,10 @@ func newFinding(level Level, format string, args []any) Finding {
 
 // because names the error from which the finding follows. examine discards the finding if that is a timeout or a
 // cancellation.
-func because(err error, f Finding) Finding { return finding.WithInterruption(f, interruptionBy(err)) }
+func because(err error, f Finding) Finding {
+	f.Interruption = interruptionBy(err)
+	return f
+}
 
 // ofSilence keeps a finding whose cause is a timeout, because it says only that a process does not respond.
 func ofSilence(f Finding) Finding { return because(nil, f) }
@@ -100,7 +103,7 @@ type Repaired struct {
 func Repair(ctx context.Context, findings []Finding) []Repaired {
 	var all []Repaired
 	for _, f := range findings {
-		repair := finding.RepairOf(f)
+		repair := f.Repair()
 		if repair == nil {
 			continue
 		}

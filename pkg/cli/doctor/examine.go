@@ -8,7 +8,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
-	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 )
 
 // checkTimeout is the time limit of one check.
@@ -54,8 +53,8 @@ func runCheck[M any](ctx context.Context, m M, c check[M]) []Finding {
 		found = append(found, unchecked(c.name, unknown(err)))
 	}
 	for i, f := range found {
-		if interruption := finding.InterruptionOf(f); interruption != "" {
-			found[i] = inconclusive(c.name, interruption)
+		if f.Interruption != "" {
+			found[i] = inconclusive(c.name, f.Interruption)
 		}
 	}
 	return found

@@ -34,10 +34,10 @@ type Finding struct {
 	Fixable bool `json:"fixable"`
 	// NotChecked names what the check could not examine, or is "".
 	NotChecked string `json:"notChecked,omitempty"`
+	// Interruption describes the timeout or the cancellation from which the check has concluded this, or is "".
+	Interruption string `json:"-"`
 
 	repair func(context.Context) (done string, err error)
-	// interruption describes the timeout or the cancellation from which the check has concluded this, or is "".
-	interruption string
 }
 
 // WithEffect returns the finding with its Why set.
@@ -59,17 +59,5 @@ func (f Finding) WithRepair(repair func(context.Context) (done string, err error
 	return f
 }
 
-// The following are no methods, because Finding is part of the public API of package doctor.
-
-// RepairOf returns the function that WithRepair has set, or nil.
-func RepairOf(f Finding) func(context.Context) (done string, err error) { return f.repair }
-
-// WithInterruption returns f with the description of the timeout or the cancellation from which it follows. "" means
-// that there was none.
-func WithInterruption(f Finding, description string) Finding {
-	f.interruption = description
-	return f
-}
-
-// InterruptionOf returns the description that WithInterruption has set, or "".
-func InterruptionOf(f Finding) string { return f.interruption }
+// Repair returns the function that WithRepair has set, or nil.
+func (f Finding) Repair() func(context.Context) (done string, err error) { return f.repair }
