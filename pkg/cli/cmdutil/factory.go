@@ -16,7 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 )
 
 // Factory holds the dependencies of the commands; tests replace them. Those that
@@ -28,11 +27,7 @@ type Factory struct {
 	// LogAsJSON and RuntimePath are set by flags that every command has.
 	LogAsJSON   bool
 	RuntimePath string
-	// Kubeconfig and KubeContext are set by the flags of ClusterFlags.
-	Kubeconfig  string
-	KubeContext string
-	// Addresses is set by --sidecars. Unless it is nil, its sidecars replace those of this machine.
-	Addresses *addressed.List
+	Target
 
 	// Layout returns the runtime directory: below --runtime-path, else below
 	// DAPR_RUNTIME_PATH, else below the home directory.
@@ -43,13 +38,9 @@ type Factory struct {
 	TakeSignals func() <-chan os.Signal
 	// Executable returns the path of the running CLI, with links resolved.
 	Executable func() (string, error)
-	// Source returns where the runtime's programs are installed from.
-	Source func() (install.Source, error)
-	// KubeClient is nil, or the *kubernetes.Client that kube.Connect returns in tests.
-	KubeClient any
-	// Cluster is NewKubeClient, unless a program has replaced it.
-	//
-	// Deprecated: Call kube.Connect, and set KubeClient in tests.
+	// Programs returns where the runtime's programs are installed from.
+	Programs func() (install.Source, error)
+	// Cluster returns a client of the cluster that the Target and the environment choose. It sends no request.
 	Cluster func() (*kubernetes.Client, error)
 	// Now returns the current time.
 	Now func() time.Time
@@ -67,14 +58,14 @@ func NewFactory(env Env, streams *iostreams.IOStreams) *Factory {
 		// root.Main replaces it: only a program receives signals.
 		TakeSignals: func() <-chan os.Signal { return nil },
 	}
-	f.Source = f.source
+	f.Programs = f.programs
 	f.Layout = f.layout
-	f.Cluster = f.NewKubeClient
+	f.Cluster = f.cluster
 	f.Status = NewPrinter(streams, func() time.Time { return f.Now() }, func() bool { return f.LogAsJSON })
 	return f
 }
 
-func (f *Factory) source() (install.Source, error) {
+func (f *Factory) programs() (install.Source, error) {
 	path, err := f.Executable()
 	if err != nil {
 		return install.Source{}, err
@@ -123,7 +114,7 @@ func executable() (string, error) {
 
 // Daprd returns the sidecar's program. It installs the runtime first if needed, and says so with info.
 func (f *Factory) Daprd(ctx context.Context, l layout.Layout, info func(format string, args ...any)) (string, error) {
-	source, err := f.Source()
+	source, err := f.Programs()
 	if err != nil {
 		return "", err
 	}

@@ -54,7 +54,7 @@ func loadActors(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, failed := sidecars.List(ctx, "", 1)
+	all, failed := actors.List(ctx, sidecars, "", 1)
 	l := actorList{Types: typesOf(all.Hosted), Type: r.Get("type")}
 	if len(l.Types) == 0 {
 		return nil, cmp.Or[error](failed, &notice{
@@ -66,7 +66,7 @@ func loadActors(ctx context.Context, r *request) (any, error) {
 	}
 	l.Type = cmp.Or(l.Type, l.Types[max(slices.IndexFunc(l.Types, func(t actorType) bool { return t.Active > 0 }), 0)].Name)
 	from, _ := strconv.Atoi(r.Get("page")) // else the first page
-	found, err := sidecars.List(ctx, l.Type, min(max(from, 0), maxListedActors-pageSize-1)+pageSize+1)
+	found, err := actors.List(ctx, sidecars, l.Type, min(max(from, 0), maxListedActors-pageSize-1)+pageSize+1)
 	l.Total, l.Command = found.Total, r.Command(arguments("actor list", []string{l.Type}, "--app-id", r.Get("app"))...)
 	var active []actors.Actor
 	active, l.Next = pageOf(r, found.Actors)
@@ -104,7 +104,7 @@ func loadActorState(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	values, err := sidecars.State(ctx, r.Get("type"), r.Get("id"), nil)
+	values, err := actors.State(ctx, sidecars, r.Get("type"), r.Get("id"), nil)
 	rows, next := pageOf(r, values)
 	return struct {
 		Values        []sidecarapi.ActorValue
@@ -125,7 +125,7 @@ func planActorCall(r *request) (plan, error) {
 				return outcome{}, err
 			}
 			start := time.Now()
-			response, err := sidecars.Invoke(ctx, r.Get("type"), r.Get("id"), method, []byte(r.Get("data")))
+			response, err := actors.Invoke(ctx, sidecars, r.Get("type"), r.Get("id"), method, []byte(r.Get("data")))
 			return outcome{Message: fmt.Sprintf("The actor responded in %s.", duration(time.Since(start))), Output: response}, err
 		},
 	}, nil
@@ -140,7 +140,7 @@ func planDeactivate(r *request) (plan, error) {
 			if err != nil {
 				return outcome{}, err
 			}
-			host, err := sidecars.Deactivate(ctx, r.Get("type"), r.Get("id"))
+			host, err := actors.Deactivate(ctx, sidecars, r.Get("type"), r.Get("id"))
 			if host == nil {
 				return outcome{Message: "The actor was not active."}, err
 			}

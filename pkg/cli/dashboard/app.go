@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/monitor/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -133,7 +133,7 @@ func planRestart(r *request) (plan, error) {
 	p := plan{
 		Title: "Restart " + id, Warning: "The app restarts and loses its in-memory data.", Command: r.Command("restart", id),
 		run: func(ctx context.Context) (outcome, error) {
-			return done, appcontrol.Restart(ctx, r.Source, id)
+			return done, r.Source.Place().Restart(ctx, id)
 		},
 	}
 	if r.Source.InCluster() {
@@ -144,14 +144,14 @@ func planRestart(r *request) (plan, error) {
 
 func planStop(r *request) (plan, error) {
 	if r.Source.InCluster() {
-		return plan{}, errors.New("in a cluster, Kubernetes stops apps: use kubectl")
+		return plan{}, source.ErrStopInCluster
 	}
 	id := r.Get("id")
 	return plan{
 		Title: "Stop " + id, Warning: "The app finishes its in-flight work and stops with its sidecar. Calls to it fail until you start it again.",
 		Command: r.Command("stop", id),
 		run: func(ctx context.Context) (outcome, error) {
-			return outcome{Message: id + " stopped."}, appcontrol.Stop(ctx, r.Source, id)
+			return outcome{Message: id + " stopped."}, r.Source.Place().Stop(ctx, id)
 		},
 	}, nil
 }

@@ -29,19 +29,11 @@ const (
 func (s *Server) addLogs() {
 	s.view(view{path: "logs", template: "logs", title: "Logs", icon: "logs", parts: []part{
 		{name: "logs-filters", load: func(ctx context.Context, r *request) (any, error) {
-			ids, _ := r.appsWithLogs(ctx) // the other part shows the error
+			ids, _ := r.Source.Place().AppsWithLogs(ctx) // the other part shows the error
 			return withChosen(ids, r.Get("id")), nil
 		}},
 		{name: "logs-lines", follow: followLog},
 	}})
-}
-
-// appsWithLogs includes the stopped apps of this machine.
-func (r *request) appsWithLogs(ctx context.Context) ([]string, error) {
-	if !r.Source.OnMachine() {
-		return r.Source.AppIDs(ctx)
-	}
-	return logs.AppsWithLogs(r.Source.LogLayout())
 }
 
 // loggedApps returns the app that the query names, or else all apps with logs.
@@ -49,7 +41,7 @@ func (r *request) loggedApps(ctx context.Context) ([]string, error) {
 	if id := r.Get("id"); id != "" {
 		return []string{id}, nil
 	}
-	switch ids, err := r.appsWithLogs(ctx); {
+	switch ids, err := r.Source.Place().AppsWithLogs(ctx); {
 	case err != nil:
 		return nil, err
 	case len(ids) == 0 && r.Source.InCluster():

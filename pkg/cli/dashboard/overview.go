@@ -50,7 +50,7 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	announced, failed := attention.Absent(r.Source)
+	announced, failed := r.Source.Place().Absent()
 	sleeping := r.sleepers(ctx, running)
 	if len(running) == 0 && len(announced) == 0 && len(sleeping.apps) == 0 {
 		return nil, cmp.Or[error](failed, r.noApps())

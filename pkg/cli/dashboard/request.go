@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/appcontrol"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
@@ -160,7 +160,7 @@ func (r *request) notRunning(ctx context.Context, id string) *notice {
 }
 
 // sidecars returns those of an app, or of all apps if id is "". If none runs, the error is a notice.
-func (r *request) sidecars(ctx context.Context, id string) (actors.Sidecars, error) {
+func (r *request) sidecars(ctx context.Context, id string) (sidecars.Set, error) {
 	sidecars, err := r.Source.Sidecars(ctx, id)
 	if err == nil {
 		return sidecars, nil

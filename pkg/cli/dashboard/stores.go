@@ -67,7 +67,7 @@ func (r *request) withStores(ctx context.Context, id string, use func(stores.App
 	if err != nil {
 		return err
 	}
-	app, err := stores.Open(ctx, sidecars.Set)
+	app, err := stores.Open(ctx, sidecars)
 	if err != nil {
 		return err
 	}

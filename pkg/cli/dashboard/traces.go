@@ -41,7 +41,7 @@ const instanceTag, taskTag = "durabletask.task.instance_id", "durabletask.task.t
 func (s *Server) addTraces() {
 	s.view(view{path: "traces", template: "traces", title: "Traces", icon: "traces", parts: []part{
 		{name: "traces-filters", load: func(ctx context.Context, r *request) (any, error) {
-			ids, _ := r.Source.TracedApps(ctx) // the list shows the error
+			ids, _ := r.Source.Place().TracedApps(ctx) // the list shows the error
 			return withChosen(ids, r.Get("app")), nil
 		}},
 		{name: "traces-list", every: listEvery, load: loadTraces},
@@ -232,7 +232,7 @@ func loadTraces(ctx context.Context, r *request) (any, error) {
 	if _, err := fmt.Sscanf(r.Get("page"), "%d-%d", &until, &shown); err == nil {
 		q.Until, q.Limit = time.UnixMilli(until), q.Limit+int(shown)
 	}
-	found, err := r.Source.Traces(ctx, q)
+	found, err := r.Source.Place().Traces(ctx, q)
 	found = slices.DeleteFunc(found, func(spans []zipkin.Span) bool { return len(spans) == 0 })
 	if err != nil || len(found) <= int(shown) {
 		return nil, r.noTraces(ctx, err, q)
@@ -312,7 +312,7 @@ func loadTrace(ctx context.Context, r *request) (any, error) {
 	if !traceID.MatchString(id) {
 		return nil, missing
 	}
-	spans, err := r.Source.Trace(ctx, id)
+	spans, err := r.Source.Place().Trace(ctx, id)
 	if errors.Is(err, source.ErrNoZipkin) {
 		return nil, r.noTraces(ctx, err, local.TraceQuery{})
 	} else if len(spans) == 0 {

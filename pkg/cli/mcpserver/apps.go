@@ -129,7 +129,7 @@ func listApps(ctx context.Context, c *call, in appsInput) (response, error) {
 // componentProblems says why components and other resources are not loaded. Only this machine knows that.
 func (c *call) componentProblems(ctx context.Context, app string) (problems []object) {
 	all, _ := c.Sidecars(ctx, app) // an app that does not run has none
-	for _, s := range all.Set {
+	for _, s := range all {
 		for _, problem := range s.Instance.Settings.Errors {
 			problems = append(problems, object{"replica", s.Name, "problem", problem})
 		}

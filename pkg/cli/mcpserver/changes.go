@@ -185,7 +185,7 @@ func restart(ctx context.Context, c *call, in restartInput) (response, error) {
 	} else if _, err := c.Sidecars(ctx, in.App); err != nil {
 		return a, noEffectError{err}
 	}
-	return a, appcontrol.Restart(ctx, c.Source, in.App)
+	return a, c.Place().Restart(ctx, in.App)
 }
 
 type steerInput struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/schedules"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/states"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/appcontrol"
@@ -197,7 +198,7 @@ func readActors(ctx context.Context, c *call, in actorsInput) (response, error) 
 	if in.ID != "" {
 		return actorState(ctx, all, in)
 	}
-	found, err := all.List(ctx, in.Type, wanted(in.Skip))
+	found, err := actors.List(ctx, all, in.Type, wanted(in.Skip))
 	if len(found.Hosted) == 0 && err != nil {
 		return response{}, err
 	}
@@ -217,13 +218,13 @@ func readActors(ctx context.Context, c *call, in actorsInput) (response, error) 
 	return a, nil
 }
 
-func actorState(ctx context.Context, all actors.Sidecars, in actorsInput) (response, error) {
+func actorState(ctx context.Context, all sidecars.Set, in actorsInput) (response, error) {
 	a := response{whole: "Give key.", next: `"jobs" with filter=actor/TYPE/ID has its reminders.`}
 	var keys []string
 	if in.Key != "" {
 		keys, a.long, a.whole = []string{in.Key}, true, `"dapr actor state" prints it.`
 	}
-	values, err := all.State(ctx, in.Type, in.ID, keys)
+	values, err := actors.State(ctx, all, in.Type, in.ID, keys)
 	a.title = "The actor has " + quantity.Count(len(values), "saved value") + "."
 	list(&a, values, in.Skip, func(v sidecarapi.ActorValue) any {
 		return object{"key", v.Key, "value", payload(slices.Concat(v.Value, v.Binary)), "expires", v.Expires}

@@ -135,7 +135,7 @@ func (c *call) readPods(ctx context.Context, app string, filter *logsearch.Filte
 	if err != nil {
 		return err
 	}
-	pods := all.Set[:min(len(all.Set), maxPodLogs)]
+	pods := all[:min(len(all), maxPodLogs)]
 	errs := make([]error, len(pods))
 	var group panics.Group
 	for i, s := range pods {
@@ -145,8 +145,8 @@ func (c *call) readPods(ctx context.Context, app string, filter *logsearch.Filte
 		})
 	}
 	_ = group.Wait() // none fails
-	if len(pods) < len(all.Set) {
-		err = fmt.Errorf("these are the logs of %d of %d pods: give app, or use kubectl", len(pods), len(all.Set))
+	if len(pods) < len(all) {
+		err = fmt.Errorf("these are the logs of %d of %d pods: give app, or use kubectl", len(pods), len(all))
 	}
 	return errors.Join(errors.Join(errs...), err, context.Cause(ctx))
 }

@@ -55,7 +55,7 @@ func listTraces(ctx context.Context, c *call, in tracesInput) (a response, err e
 	if q.Longer, err = schedule.ParseDuration(cmp.Or(in.Slow, "0")); err != nil {
 		return a, usage("slow is %q: use a duration such as 200ms", in.Slow)
 	}
-	found, err := c.Traces(ctx, q)
+	found, err := c.Place().Traces(ctx, q)
 	if err != nil && !errors.Is(err, local.ErrNoTraces) {
 		return a, err
 	}
@@ -89,7 +89,7 @@ func readTrace(ctx context.Context, c *call, in tracesInput) (response, error) {
 	if !traceID.MatchString(id) {
 		return response{}, usage("id must be a trace ID of up to 32 hexadecimal digits")
 	}
-	spans, err := c.Trace(ctx, id)
+	spans, err := c.Place().Trace(ctx, id)
 	if len(spans) == 0 {
 		return response{}, errors.Join(errors.New("the trace was not found: spans arrive a few seconds after their request, if they are sampled"), err)
 	}

@@ -20,7 +20,7 @@ import (
 // Actor is an active actor and its host. The JSON names are a contract with the tools that read them.
 type Actor struct {
 	sidecarapi.ActiveActor
-	Host
+	sidecars.Host
 }
 
 // Listing is the response of List.
@@ -37,30 +37,30 @@ type Listing struct {
 
 // Hosted is an actor type on one sidecar.
 type Hosted struct {
-	Host
+	sidecars.Host
 	Type   string
 	Active int
 }
 
 // List returns at most limit active actors of one type, or of all if actorType is "". If some sidecars fail, it
 // returns what the others have, and an error.
-func (s Sidecars) List(ctx context.Context, actorType string, limit int) (Listing, error) {
-	responses, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
+func List(ctx context.Context, set sidecars.Set, actorType string, limit int) (Listing, error) {
+	responses, err := sidecars.AskAll(ctx, set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
 	l := Listing{Actors: []Actor{}, Types: typesOf(responses)}
 	for i, response := range responses {
 		for _, a := range response.Active {
-			l.Actors = append(l.Actors, Actor{a, s.Set[i].Host})
+			l.Actors = append(l.Actors, Actor{a, set[i].Host})
 		}
 		for _, t := range response.Types {
 			l.Total += t.Count
-			l.Hosted = append(l.Hosted, Hosted{s.Set[i].Host, t.Type, t.Count})
+			l.Hosted = append(l.Hosted, Hosted{set[i].Host, t.Type, t.Count})
 		}
 	}
 	slices.SortStableFunc(l.Hosted, func(a, b Hosted) int { return cmp.Compare(a.Type, b.Type) })
 	slices.SortStableFunc(l.Actors, func(a, b Actor) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.ID, b.ID)) })
 	l.Actors = l.Actors[:min(limit, len(l.Actors))]
 	if actorType != "" && len(l.Types) == 0 && err == nil {
-		_, err = s.hosting(ctx, actorType) // it names the other types
+		_, err = hosting(ctx, set, actorType) // it names the other types
 	}
 	return l, err
 }
@@ -79,7 +79,7 @@ func typesOf(responses []sidecarapi.Actors) []string {
 // IsInternal reports whether an actor type belongs to the sidecar, which runs workflows with it.
 func IsInternal(actorType string) bool { return reservedactor.Is(actorType) }
 
-func (s Sidecars) notHosted(actorType string, types []string) error {
+func notHosted(set sidecars.Set, actorType string, types []string) error {
 	if !IsInternal(actorType) {
 		types = slices.DeleteFunc(types, IsInternal)
 	}
@@ -87,29 +87,29 @@ func (s Sidecars) notHosted(actorType string, types []string) error {
 	if near := nearest.Name(actorType, types); near != "" {
 		hint = "did you mean " + near + "?"
 	} else if len(types) == 0 {
-		hint = s.Explain(`no actors are hosted at all, and "dapr logs" may say why`, instances.DefaultActorState)
+		hint = set.Explain(`no actors are hosted at all, and "dapr logs" may say why`, instances.DefaultActorState)
 	}
 	return fmt.Errorf("no sidecar that was asked hosts the actor type %q; %s", actorType, hint)
 }
 
 // hosting returns the sidecars that host a type. The error has those that did not respond, and says so if none hosts it.
-func (s Sidecars) hosting(ctx context.Context, actorType string) (sidecars.Set, error) {
-	responses, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
+func hosting(ctx context.Context, set sidecars.Set, actorType string) (sidecars.Set, error) {
+	responses, err := sidecars.AskAll(ctx, set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
 	var hosts sidecars.Set
 	for i := range responses {
 		if slices.Contains(typesOf(responses[i:i+1]), actorType) {
-			hosts = append(hosts, s.Set[i])
+			hosts = append(hosts, set[i])
 		}
 	}
 	if len(hosts) == 0 {
-		err = errors.Join(s.notHosted(actorType, typesOf(responses)), err)
+		err = errors.Join(notHosted(set, actorType, typesOf(responses)), err)
 	}
 	return hosts, err
 }
 
 // State reads keys of an actor, or all of them, and does not activate it. Keys without a value are left out.
-func (s Sidecars) State(ctx context.Context, actorType, id string, keys []string) ([]sidecarapi.ActorValue, error) {
-	hosts, err := s.hosting(ctx, actorType)
+func State(ctx context.Context, set sidecars.Set, actorType, id string, keys []string) ([]sidecarapi.ActorValue, error) {
+	hosts, err := hosting(ctx, set, actorType)
 	if len(hosts) == 0 {
 		return nil, err
 	}
@@ -125,8 +125,8 @@ func (s Sidecars) State(ctx context.Context, actorType, id string, keys []string
 }
 
 // Reminders returns the reminders of one actor, or of all actors of the type if id is "".
-func (s Sidecars) Reminders(ctx context.Context, actorType, id string) ([]sidecarapi.Reminder, error) {
-	hosts, err := s.hosting(ctx, actorType)
+func Reminders(ctx context.Context, set sidecars.Set, actorType, id string) ([]sidecarapi.Reminder, error) {
+	hosts, err := hosting(ctx, set, actorType)
 	if len(hosts) == 0 {
 		return nil, err
 	}
@@ -136,8 +136,8 @@ func (s Sidecars) Reminders(ctx context.Context, actorType, id string) ([]sideca
 }
 
 // Invoke calls a method of an actor through a sidecar that hosts its type, and returns the response.
-func (s Sidecars) Invoke(ctx context.Context, actorType, id, method string, data []byte) ([]byte, error) {
-	hosts, err := s.hosting(ctx, actorType)
+func Invoke(ctx context.Context, set sidecars.Set, actorType, id, method string, data []byte) ([]byte, error) {
+	hosts, err := hosting(ctx, set, actorType)
 	if len(hosts) == 0 {
 		return nil, err
 	}
@@ -147,8 +147,8 @@ func (s Sidecars) Invoke(ctx context.Context, actorType, id, method string, data
 }
 
 // Deactivate deactivates an actor after its running call. It returns the host, or nil if the actor was not active.
-func (s Sidecars) Deactivate(ctx context.Context, actorType, id string) (*Host, error) {
-	hosts, unknown := s.hosting(ctx, actorType)
+func Deactivate(ctx context.Context, set sidecars.Set, actorType, id string) (*sidecars.Host, error) {
+	hosts, unknown := hosting(ctx, set, actorType)
 	wasActive, err := sidecars.AskAll(ctx, hosts, func(c sidecarapi.Client) (bool, error) { return c.Deactivate(ctx, actorType, id) })
 	if i := slices.Index(wasActive, true); i >= 0 {
 		return &hosts[i].Host, nil

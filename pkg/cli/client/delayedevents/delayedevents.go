@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
@@ -127,13 +125,7 @@ func (l *Listing) addStopped(ctx context.Context, src source.Source, admin sched
 }
 
 // mayHaveJobs keeps a listing from starting the scheduler of a machine that has never had a job or a delayed event.
-func mayHaveJobs(src source.Source) bool {
-	if src.Scheduler == nil || src.InCluster() {
-		return src.Scheduler != nil
-	}
-	marks, _ := os.ReadDir(localservice.JobsMarks(src.Layout.LocalService())) // the directory comes with the first job
-	return len(marks) > 0
-}
+func mayHaveJobs(src source.Source) bool { return src.Scheduler != nil && src.Place().MayHaveJobs() }
 
 func useScheduler(ctx context.Context, src source.Source, use func(context.Context, schedulerapi.Admin) error) error {
 	ctx, cancel := context.WithTimeout(ctx, schedulerTimeout)

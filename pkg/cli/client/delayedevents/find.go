@@ -12,7 +12,7 @@ import (
 // Find is List with all sidecars of the source.
 func Find(ctx context.Context, src source.Source, sel topics.Selection) Listing {
 	running, _ := src.Sidecars(ctx, "") // without sidecars, the scheduler has the events
-	return List(ctx, src, running.Set, sel)
+	return List(ctx, src, running, sel)
 }
 
 // Unread returns the Problems if the scheduler has not made up for them, and otherwise nil.

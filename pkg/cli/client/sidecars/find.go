@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
@@ -21,6 +20,7 @@ import (
 )
 
 // Finder looks for sidecars in a cluster, at addresses or, if both are nil, in the registry of a runtime directory.
+// A command does not make one: it gets a source from its Factory.
 type Finder struct {
 	Cluster   *kubernetes.Client
 	Addresses *addressed.List
@@ -46,15 +46,6 @@ func (f Finder) running() (all []instances.Instance, err error) {
 	}
 	slices.SortStableFunc(all, func(a, b instances.Instance) int { return cmp.Compare(a.AppID, b.AppID) })
 	return all, err
-}
-
-// NewFinder returns the finder of a command, with the API token from its environment. cluster is nil for this machine.
-func NewFinder(f *cmdutil.Factory, cluster *kubernetes.Client) (finder Finder, err error) {
-	finder = Finder{Cluster: cluster, Addresses: f.Addresses, Token: f.Env.Get("DAPR_API_TOKEN")}
-	if cluster == nil && f.Addresses == nil {
-		finder.Layout, err = f.Layout()
-	}
-	return finder, err
 }
 
 // List returns the sidecars of a namespace, or of all if it is "", sorted by app. It includes pods that do not run.
@@ -119,34 +110,27 @@ func choose(running []instances.Instance, namespace, appID string) ([]instances.
 	return sidecarapi.Namespace{Name: namespace}.Choose(running, appID)
 }
 
-// Connect returns a command's client of the sidecar that a call names, which works until stop is called. On this
-// machine, call.Namespace can allow an app of another namespace.
-func Connect(ctx context.Context, command *cmdutil.Factory, cluster *kubernetes.Client, call sidecarapi.Call) (c sidecarapi.Client, stop func(), err error) {
-	var found Set
-	f, err := NewFinder(command, cluster)
+// FindCallee returns the sidecars that can take a call. On this machine, call.Namespace can allow an app of another
+// namespace.
+func (f Finder) FindCallee(ctx context.Context, call sidecarapi.Call) (Set, error) {
 	switch {
-	case err != nil:
 	case f.Cluster != nil:
-		found, err = f.findPods(ctx, call.Namespace.Name, call.AppID)
+		return f.findPods(ctx, call.Namespace.Name, call.AppID)
 	case f.Addresses != nil:
-		found, err = f.findAtAddresses(ctx, call.Namespace.Name, call.AppID)
-		found = preferReadyApp(ctx, found)
+		found, err := f.findAtAddresses(ctx, call.Namespace.Name, call.AppID)
+		return preferReadyApp(ctx, found), err
 	case call.SocketDir != "":
-		found = f.ofInstances([]instances.Instance{{AppID: call.AppID, SocketDir: call.SocketDir}})
-	default:
-		var running []instances.Instance
-		if running, err = instances.List(f.Layout.Instances()); err == nil {
-			running, err = call.Namespace.Choose(running, call.AppID)
-		}
-		if errors.Is(err, sidecarapi.ErrAppNotFound) {
-			err = apps.ExplainMissing(f.Layout.Instances(), call.Namespace, call.AppID, err)
-		}
-		found = f.ofInstances(running)
+		return f.ofInstances([]instances.Instance{{AppID: call.AppID, SocketDir: call.SocketDir}}), nil
 	}
+	running, err := f.running()
 	if err != nil {
-		return c, nil, err
+		return nil, err
 	}
-	return found.Connect(ctx)
+	found, err := call.Namespace.Choose(running, call.AppID)
+	if errors.Is(err, sidecarapi.ErrAppNotFound) {
+		err = apps.ExplainMissing(f.Layout.Instances(), call.Namespace, call.AppID, err)
+	}
+	return f.ofInstances(found), err
 }
 
 func (f Finder) findPods(ctx context.Context, namespace, appID string) (Set, error) {

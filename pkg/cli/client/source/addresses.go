@@ -2,9 +2,14 @@ package source
 
 import (
 	"context"
+	"errors"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
+	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
 // AtAddresses returns the source of the sidecars that the user has named.
@@ -34,4 +39,38 @@ func examineAddresses(ctx context.Context, list *addressed.List) (found []findin
 	}
 	const beyondAPI = "metrics, hosts and the control plane"
 	return append(found, finding.Finding{Check: check, Level: finding.Info, Found: "a sidecar's API does not show " + beyondAPI, NotChecked: beyondAPI})
+}
+
+var errNoControl = errors.New("a sidecar's API cannot stop or restart its app: use the tool that has started it, such as Docker Compose or systemd")
+
+// addresses is the Place of sidecars of which nothing but the HTTP API can be reached.
+type addresses struct{ remote }
+
+func (addresses) Reach(context.Context) error           { return nil } // Each address fails by itself.
+func (addresses) Restart(context.Context, string) error { return errNoControl }
+func (addresses) Stop(context.Context, string) error    { return errNoControl }
+
+func (addresses) Sleeping(context.Context, func(string) bool) []scaledtozero.App { return nil }
+
+func (addresses) Traces(context.Context, local.TraceQuery) ([][]zipkin.Span, error) {
+	return nil, ErrNoZipkin
+}
+
+func (addresses) Trace(context.Context, string) ([]zipkin.Span, error) { return nil, ErrNoZipkin }
+func (addresses) TracedApps(context.Context) ([]string, error)         { return nil, ErrNoZipkin }
+
+func (addresses) replica(sidecar sidecars.Sidecar) Replica {
+	r := ofInstance(sidecar.Instance)
+	r.OnlyAPI = true
+	return r
+}
+
+func (a addresses) namespacesOf(ctx context.Context, id string) []string {
+	return a.namespacesWithSidecar(ctx, id)
+}
+
+func (addresses) idleNamespaces(context.Context) []string { return nil }
+
+func (addresses) flagsFor(args []string) (flags []string, ok bool) {
+	return nil, addressed.Supports(args)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -75,15 +74,9 @@ func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
 		if slices.ContainsFunc(found, func(other sidecars.Sidecar) bool { return replaces(other.Pod, sidecar.Pod) }) {
 			continue // Its sidecar may have exited, which is no fault of the app.
 		}
-		var r Replica
-		if s.InCluster() {
-			r = s.ofPod(sidecar.Pod)
-		} else {
-			r = ofInstance(sidecar.Instance)
-		}
+		r := s.Place().replica(sidecar)
 		r.AppID, r.Name, r.connect = sidecar.AppID, sidecar.Name, sidecar.Connect
 		r.locate = locate
-		r.OnlyAPI = s.ByAddress()
 		all = append(all, r)
 	}
 	return all, err
@@ -136,28 +129,6 @@ func ofInstance(i instances.Instance) Replica {
 			}
 		}
 		return text, err
-	}
-	return r
-}
-
-func (s Source) ofPod(pod kubernetes.App) Replica {
-	r := Replica{Started: pod.Created, MetricsPort: pod.MetricsPort(), joinable: pod.Joinable()}
-	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
-	if !pod.Running() {
-		r.Down = PodNotRunning
-		r.Finished = pod.Succeeded()
-	}
-	if !pod.Ending() {
-		r.Exit = pod.Exit()
-	}
-	r.PodUnready = pod.Running() && !pod.Ready() && !pod.Ending()
-	r.metrics = func(ctx context.Context) ([]byte, error) {
-		forward, err := portforward.Open(ctx, s.Cluster.Config(), pod.Namespace, pod.Pod)
-		if err != nil {
-			return nil, err
-		}
-		defer forward.Close()
-		return readMetrics(ctx, forward.To(pod.MetricsPort()))
 	}
 	return r
 }

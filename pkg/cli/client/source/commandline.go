@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -32,28 +31,24 @@ func CommandArguments(words string, operands []string, flags ...string) []string
 // "" if the command cannot reach the source.
 func CommandFor(src Source, args ...string) string {
 	var flags []string
-	if src.InCluster() {
-		flags = append(flags, "-k")
-	}
 	if src.Namespace != "default" {
 		flags = append(flags, "--namespace", src.Namespace)
 	}
-	return commandLine(src, args, slices.Concat(flags, src.Flags))
+	return commandLine(src, args, flags)
 }
 
 // PlainCommand is like CommandFor, for commands that know no namespace.
 func PlainCommand(src Source, args ...string) string {
-	if src.InCluster() {
-		return commandLine(src, args, slices.Concat([]string{"-k"}, src.Flags))
-	}
-	return commandLine(src, args, src.Flags)
+	return commandLine(src, args, nil)
 }
 
-// commandLine puts the flags at the end of the arguments, or before "--".
-func commandLine(src Source, args, flags []string) string {
-	if src.ByAddress() && !addressed.Supports(args) {
+// commandLine puts the flags of the source at the end of the arguments, or before "--".
+func commandLine(src Source, args, namespaceFlag []string) string {
+	flags, ok := src.Place().flagsFor(args)
+	if !ok {
 		return ""
 	}
+	flags = slices.Concat(flags, namespaceFlag, src.Flags)
 	at := slices.Index(args, "--")
 	if at < 0 {
 		at = len(args)

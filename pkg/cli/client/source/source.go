@@ -1,5 +1,5 @@
-// Package source has the one value through which the dashboard, "dapr doctor" and "dapr mcp" reach this machine or a
-// cluster.
+// Package source has the one value through which commands, the dashboard and "dapr mcp" reach this machine, a cluster, or
+// the sidecars at given addresses. Place has what differs between these.
 package source
 
 import (
@@ -9,13 +9,11 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
@@ -39,7 +37,7 @@ type Source struct {
 	// Flags make a command use the same runtime directory or kubeconfig.
 	Flags []string
 
-	// Examine runs the checks of "dapr doctor".
+	// Examine runs the checks of "dapr doctor". Only a source that is opened for monitoring is sure to have it.
 	Examine func(context.Context) []finding.Finding
 	// Scheduler connects to the scheduler, until stop is called. It is nil with Addresses.
 	Scheduler func(context.Context) (conn *grpc.ClientConn, stop func(), err error)
@@ -58,9 +56,17 @@ func (s Source) OnMachine() bool { return !s.InCluster() && !s.ByAddress() }
 func (s Source) LogLayout() layout.Layout { return s.Layout.ForNamespace(s.Namespace) }
 
 // Sidecars returns those of an app, or of all apps if appID is "". It is an error if there are none.
-func (s Source) Sidecars(ctx context.Context, appID string) (actors.Sidecars, error) {
-	found, err := s.finder().Find(ctx, s.Namespace, appID)
-	return actors.Sidecars{Set: found}, err
+func (s Source) Sidecars(ctx context.Context, appID string) (sidecars.Set, error) {
+	return s.finder().Find(ctx, s.Namespace, appID)
+}
+
+// Connect returns a client of the sidecar that takes a call, which works until stop is called.
+func (s Source) Connect(ctx context.Context, call sidecarapi.Call) (c sidecarapi.Client, stop func(), err error) {
+	found, err := s.finder().FindCallee(ctx, call)
+	if err != nil {
+		return c, nil, err
+	}
+	return found.Connect(ctx)
 }
 
 // Explain adds to a message about an empty result why an app on this machine lacks a default, and how to get it back.
@@ -85,18 +91,8 @@ func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 	for _, sidecar := range found {
 		names = append(names, sidecar.Namespace)
 	}
-	if err == nil && s.InCluster() {
-		// The namespaces with pods are useful without these, and a name may come twice.
-		sleepers, _ := scaledtozero.List(ctx, s.Cluster.Clientset.AppsV1(), "", func(string, string) bool { return false })
-		for _, app := range sleepers {
-			names = append(names, app.Namespace)
-		}
-	}
-	if err == nil && s.OnMachine() {
-		inactive, _ := apps.AllInactive(s.Layout) // as for the sleepers
-		for _, app := range inactive {
-			names = append(names, app.InNamespace())
-		}
+	if err == nil {
+		names = append(names, s.Place().idleNamespaces(ctx)...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err

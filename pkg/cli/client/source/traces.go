@@ -23,45 +23,30 @@ const maxTraces = 64 << 20
 // ErrNoZipkin means that no Configuration of the namespace sends traces to a Service of the cluster in Zipkin's format.
 var ErrNoZipkin = errors.New("no Zipkin is configured")
 
-// Traces returns the spans of the newest traces. A cluster's come from its Zipkin.
-func (s Source) Traces(ctx context.Context, q local.TraceQuery) (traces [][]zipkin.Span, err error) {
-	if s.OnMachine() {
-		return local.Traces(ctx, s.Layout, s.Env, q)
-	}
-	err = s.askZipkin(ctx, "traces", q.Values(), &traces)
+func (c cluster) Traces(ctx context.Context, q local.TraceQuery) (traces [][]zipkin.Span, err error) {
+	err = c.askZipkin(ctx, "traces", q.Values(), &traces)
 	return traces, err
 }
 
-// Trace returns the spans of one trace, whose id must be hexadecimal.
-func (s Source) Trace(ctx context.Context, id string) (spans []zipkin.Span, err error) {
-	if s.OnMachine() {
-		return local.Trace(ctx, s.Layout, s.Env, id)
-	}
-	err = s.askZipkin(ctx, "trace/"+id, nil, &spans)
+func (c cluster) Trace(ctx context.Context, id string) (spans []zipkin.Span, err error) {
+	err = c.askZipkin(ctx, "trace/"+id, nil, &spans)
 	return spans, err
 }
 
-// TracedApps returns the apps that have spans.
-func (s Source) TracedApps(ctx context.Context) (ids []string, err error) {
-	if s.OnMachine() {
-		return local.TracedApps(ctx, s.Layout, s.Env)
-	}
-	err = s.askZipkin(ctx, "services", nil, &ids)
+func (c cluster) TracedApps(ctx context.Context) (ids []string, err error) {
+	err = c.askZipkin(ctx, "services", nil, &ids)
 	return ids, err
 }
 
 // askZipkin goes through the API server's proxy for Services.
-func (s Source) askZipkin(ctx context.Context, path string, query url.Values, result any) error {
-	if s.ByAddress() {
-		return ErrNoZipkin
-	}
-	configurations, err := s.Cluster.Resources(ctx, kubernetes.Configurations, s.Namespace)
+func (c cluster) askZipkin(ctx context.Context, path string, query url.Values, result any) error {
+	configurations, err := c.Cluster.Resources(ctx, kubernetes.Configurations, c.Namespace)
 	if err != nil {
 		return err
 	}
-	for _, c := range configurations {
-		address, _, _ := unstructured.NestedString(c.Spec, "tracing", "zipkin", "endpointAddress") // "" if there is none
-		z, ok := zipkinAt(address, s.Namespace)
+	for _, config := range configurations {
+		address, _, _ := unstructured.NestedString(config.Spec, "tracing", "zipkin", "endpointAddress") // "" if there is none
+		z, ok := zipkinAt(address, c.Namespace)
 		if !ok {
 			continue
 		}
@@ -69,13 +54,13 @@ func (s Source) askZipkin(ctx context.Context, path string, query url.Values, re
 		for name := range query {
 			params[name] = query.Get(name)
 		}
-		body, err := s.Cluster.Clientset.CoreV1().Services(z.namespace).ProxyGet(z.scheme, z.name, z.port, z.api+path, params).Stream(ctx)
+		body, err := c.Cluster.Clientset.CoreV1().Services(z.namespace).ProxyGet(z.scheme, z.name, z.port, z.api+path, params).Stream(ctx)
 		if err == nil {
 			defer body.Close()
 			err = json.NewDecoder(io.LimitReader(body, maxTraces)).Decode(result)
 		}
 		if err != nil {
-			return fmt.Errorf("query Zipkin at the Service %s/%s, which the Configuration %s names: %w", z.namespace, z.name, c.Name, err)
+			return fmt.Errorf("query Zipkin at the Service %s/%s, which the Configuration %s names: %w", z.namespace, z.name, config.Name, err)
 		}
 		return nil
 	}

@@ -56,14 +56,14 @@ func TestTracesOfAClusterComeFromItsZipkin(t *testing.T) {
 	const outside = "http://localhost:9411/api/v2/spans"
 	for _, host := range []string{"zipkin.tracing:80", "zipkin.tracing"} {
 		t.Run(host, func(t *testing.T) {
-			traces, err := withZipkin(t, outside, "http://"+host+"/api/v2/spans").Traces(t.Context(), local.TraceQuery{AppID: "cart"})
+			traces, err := withZipkin(t, outside, "http://"+host+"/api/v2/spans").Place().Traces(t.Context(), local.TraceQuery{AppID: "cart"})
 			require.NoError(t, err)
 			require.Len(t, traces, 1)
 			require.Equal(t, "span of cart", traces[0][0].Name)
 		})
 	}
-	_, err := withZipkin(t, outside).TracedApps(t.Context())
+	_, err := withZipkin(t, outside).Place().TracedApps(t.Context())
 	require.ErrorIs(t, err, ErrNoZipkin)
-	_, err = withZipkin(t, "http://gone:9411/api/v2/spans").Trace(t.Context(), "ab")
+	_, err = withZipkin(t, "http://gone:9411/api/v2/spans").Place().Trace(t.Context(), "ab")
 	require.ErrorContains(t, err, "the Service shop/gone, which the Configuration c0 names")
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -50,8 +49,8 @@ type App struct {
 }
 
 // Open connects to one of the sidecars. They must all belong to the same app. Call Close afterwards.
-func Open(ctx context.Context, of actors.Sidecars) (*App, error) {
-	app, err := sidecars.OpenApp(ctx, of.Set, "keys")
+func Open(ctx context.Context, of sidecars.Set) (*App, error) {
+	app, err := sidecars.OpenApp(ctx, of, "keys")
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -38,8 +37,8 @@ type Page struct {
 }
 
 // Peek reads events without consuming them.
-func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
-	s := collect(ctx, all.Set, q.Selection)
+func Peek(ctx context.Context, all sidecars.Set, q Query) (Page, error) {
+	s := collect(ctx, all, q.Selection)
 	p := Page{Of: cmp.Or(q.Of, s.defaultSet())}
 	var sub Subscriber
 	var err error
@@ -95,8 +94,8 @@ func mergeFailures(events []topicapi.Event, others []topicapi.Page) {
 
 // Find returns the one subscriber of the selected topic, or with deadLetters the one whose dead letters are
 // selected. If there are several, the error names them.
-func Find(ctx context.Context, all actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
-	s := collect(ctx, all.Set, sel)
+func Find(ctx context.Context, all sidecars.Set, sel Selection, deadLetters bool) (Subscriber, error) {
+	s := collect(ctx, all, sel)
 	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not responded
 		return Subscriber{}, errors.Join(errors.New("not all sidecars have responded, so choose the subscriber with --app-id"), s.err)
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
@@ -37,8 +36,8 @@ type Selection struct {
 
 // List returns the selected subscribers, sorted by component, topic and app. If some sidecars fail, it returns what
 // the others have, and an error.
-func List(ctx context.Context, all actors.Sidecars, sel Selection) ([]Subscriber, error) {
-	s := collect(ctx, all.Set, sel)
+func List(ctx context.Context, all sidecars.Set, sel Selection) ([]Subscriber, error) {
+	s := collect(ctx, all, sel)
 	return s.subscribers, s.err
 }
 

@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 )
 
 // FindStopped returns the one selected subscriber. It is an error if a sidecar still has its subscription, or might.
-func FindStopped(ctx context.Context, all actors.Sidecars, sel Selection) (Subscriber, error) {
-	s := collect(ctx, all.Set, sel)
+func FindStopped(ctx context.Context, all sidecars.Set, sel Selection) (Subscriber, error) {
+	s := collect(ctx, all, sel)
 	if s.err != nil {
 		return Subscriber{}, errors.Join(errors.New("not all sidecars have responded, so the subscriber may still run"), s.err)
 	}

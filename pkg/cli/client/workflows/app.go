@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
@@ -24,12 +24,12 @@ type App struct {
 }
 
 // Open connects to one of the sidecars of a namespace. They must all belong to the same app. Call Close afterwards.
-func Open(ctx context.Context, sidecars actors.Sidecars, namespace string) (*App, error) {
-	ids := sidecars.AppIDs()
+func Open(ctx context.Context, set sidecars.Set, namespace string) (*App, error) {
+	ids := set.AppIDs()
 	if len(ids) != 1 {
 		return nil, fmt.Errorf("each app has its own workflows: choose one of %s with --app-id", strings.Join(ids, ", "))
 	}
-	client, stop, err := sidecars.Connect(ctx)
+	client, stop, err := set.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}

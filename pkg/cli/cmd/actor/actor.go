@@ -6,17 +6,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 )
 
 type options struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	scope      actors.Scope
-	output     string
+	namespace, appID string
+	output           string
 }
 
 // NewCmdActor returns the command "dapr actor" with its subcommands.
@@ -37,9 +35,9 @@ In a cluster, you need permission to forward ports to the pods of the apps.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Query the sidecars in the current Kubernetes cluster")
-	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the apps")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "Query only the sidecars of this app")
+	cmdutil.KubernetesFlag(flags, f, "Query the sidecars in the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
+	flags.StringVarP(&opts.appID, "app-id", "a", "", "Query only the sidecars of this app")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdState(opts), newCmdReminders(opts), newCmdInvoke(opts), newCmdDeactivate(opts)} {
 		cmdutil.ClusterFlags(sub, f)
@@ -49,8 +47,13 @@ In a cluster, you need permission to forward ports to the pods of the apps.`,
 	return cmd
 }
 
-func (opts *options) sidecars(ctx context.Context) (actors.Sidecars, error) {
-	return kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+// sidecars returns those that the flags choose.
+func (opts *options) sidecars(ctx context.Context) (sidecars.Set, error) {
+	src, err := opts.Source(opts.namespace)
+	if err != nil {
+		return nil, err
+	}
+	return src.Sidecars(ctx, opts.appID)
 }
 
 // showList prints items as data, or as a table with the cells of row, or else the line for none.

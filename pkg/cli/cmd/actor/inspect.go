@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -41,15 +42,15 @@ If a sidecar does not respond, the command lists the actors of the others, and f
 				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d, or 0 for all", limit, maxLimit)
 			}
 			limit = cmp.Or(limit, maxLimit)
-			sidecars, err := opts.sidecars(cmd.Context())
+			found, err := opts.sidecars(cmd.Context())
 			if err != nil {
 				return err
 			}
-			listing, failed := sidecars.List(cmd.Context(), optional(args, 0), limit)
+			listing, failed := actors.List(cmd.Context(), found, optional(args, 0), limit)
 			if failed != nil && len(listing.Actors) == 0 {
 				return failed
 			}
-			if err := opts.showActors(sidecars, listing, limit); err != nil {
+			if err := opts.showActors(found, listing, limit); err != nil {
 				return err
 			}
 			return failed
@@ -66,8 +67,8 @@ func optional(args []string, i int) string {
 	return ""
 }
 
-func (opts *options) showActors(sidecars actors.Sidecars, l actors.Listing, limit int) error {
-	none := sidecars.Explain("No actors are hosted.", instances.DefaultActorState)
+func (opts *options) showActors(found sidecars.Set, l actors.Listing, limit int) error {
+	none := found.Explain("No actors are hosted.", instances.DefaultActorState)
 	if types := slices.DeleteFunc(l.Types, actors.IsInternal); len(types) > 0 {
 		none = "No actors are active. Hosted types: " + strings.Join(types, ", ")
 	}
@@ -96,11 +97,11 @@ whitespace, and shows binary values in base64; --output json is exact.`,
   dapr actor state Cart ann items --output json`,
 		Args: cmdutil.ArgsAsInUse(2, -1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sidecars, err := opts.sidecars(cmd.Context())
+			found, err := opts.sidecars(cmd.Context())
 			if err != nil {
 				return err
 			}
-			values, err := sidecars.State(cmd.Context(), args[0], args[1], args[2:])
+			values, err := actors.State(cmd.Context(), found, args[0], args[1], args[2:])
 			if err != nil {
 				return err
 			}
@@ -125,11 +126,11 @@ shows how often they have fired, and deletes them.`,
   dapr actor reminders Cart ann --output json`,
 		Args: cmdutil.ArgsAsInUse(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sidecars, err := opts.sidecars(cmd.Context())
+			found, err := opts.sidecars(cmd.Context())
 			if err != nil {
 				return err
 			}
-			reminders, err := sidecars.Reminders(cmd.Context(), args[0], optional(args, 1))
+			reminders, err := actors.Reminders(cmd.Context(), found, args[0], optional(args, 1))
 			if err != nil {
 				return err
 			}

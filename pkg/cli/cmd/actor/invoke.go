@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -26,11 +27,11 @@ func newCmdInvoke(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			sidecars, err := opts.sidecars(cmd.Context())
+			found, err := opts.sidecars(cmd.Context())
 			if err != nil {
 				return err
 			}
-			response, err := sidecars.Invoke(cmd.Context(), args[0], args[1], args[2], body)
+			response, err := actors.Invoke(cmd.Context(), found, args[0], args[1], args[2], body)
 			if err != nil {
 				return err
 			}
@@ -63,17 +64,17 @@ active is not an error.`,
 		Example: `  dapr actor deactivate Cart ann`,
 		Args:    cmdutil.ArgsAsInUse(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sidecars, err := opts.sidecars(cmd.Context())
+			found, err := opts.sidecars(cmd.Context())
 			if err != nil {
 				return err
 			}
-			switch host, err := sidecars.Deactivate(cmd.Context(), args[0], args[1]); {
+			switch host, err := actors.Deactivate(cmd.Context(), found, args[0], args[1]); {
 			case err != nil:
 				return err
 			case cmdutil.IsData(opts.output):
 				return cmdutil.WriteData(opts.IOStreams.Out, opts.output, struct {
 					Deactivated bool `json:"deactivated"`
-					*actors.Host
+					*sidecars.Host
 				}{host != nil, host})
 			case host == nil:
 				opts.Status.Info("The actor %s/%s is not active", args[0], args[1])

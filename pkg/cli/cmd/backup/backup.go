@@ -15,14 +15,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 )
 
 type options struct {
 	*cmdutil.Factory
 
-	kubernetes      bool
 	namespace, path string
 	timeout         int // seconds
 }
@@ -48,7 +46,7 @@ fails, an earlier file stays as it is. "dapr doctor -k" says when the file is ou
   dapr backup --kubernetes --output-file - | gpg --encrypt -r ops > cluster.backup.gpg`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !opts.kubernetes {
+			if !opts.Kubernetes {
 				return cmdutil.FlagErrorf(`this command needs --kubernetes; "dapr state export --live" backs up a self-hosted app`)
 			}
 			if err := cmdutil.CheckTimeout(opts.timeout); err != nil {
@@ -63,7 +61,7 @@ fails, an earlier file stays as it is. "dapr doctor -k" says when the file is ou
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Back up a Kubernetes cluster (required)")
+	cmdutil.KubernetesFlag(flags, f, "Back up a Kubernetes cluster (required)")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "Namespace of the control plane (default: found automatically)")
 	flags.IntVar(&opts.timeout, "timeout", 1800, "Timeout of the backup in seconds")
 	cmdutil.OutputFileFlag(cmd, &opts.path)
@@ -72,7 +70,7 @@ fails, an earlier file stays as it is. "dapr doctor -k" says when the file is ou
 }
 
 func (opts *options) run(ctx context.Context) error {
-	client, err := kube.Connect(opts.Factory)
+	client, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,10 @@ import (
 )
 
 type options struct {
-	sourceflags.Options
+	*cmdutil.Factory
+
+	namespace      string
+	namespaceGiven bool
 
 	address   string
 	port      int
@@ -31,7 +34,7 @@ type options struct {
 
 // NewCmdDashboard returns the command "dapr dashboard".
 func NewCmdDashboard(f *cmdutil.Factory) *cobra.Command {
-	opts := &options{Options: sourceflags.Options{Factory: f}}
+	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "dashboard",
 		Short: "Monitor and manage apps in a browser",
@@ -62,7 +65,7 @@ Calls to the sidecars carry the API token in DAPR_API_TOKEN.`,
 				return err
 			}
 			opts.portGiven = cmd.Flags().Changed("port")
-			opts.NamespaceGiven = cmd.Flags().Changed("namespace")
+			opts.namespaceGiven = cmd.Flags().Changed("namespace")
 			if err := opts.validate(); err != nil {
 				return err
 			}
@@ -72,9 +75,9 @@ Calls to the sidecars carry the API token in DAPR_API_TOKEN.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.address, "address", "a", "localhost", "Address to listen on: localhost or an IP address")
 	flags.IntVarP(&opts.port, "port", "p", 8080, "Port to listen on; 0 chooses a free port, as does the default if it is in use")
-	flags.BoolVarP(&opts.Kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
-	flags.StringVarP(&opts.Namespace, "namespace", "n", "default", "Namespace of the apps that the page shows first")
-	sourceflags.SchedulerFlag(flags, &opts.SchedulerNamespace)
+	cmdutil.KubernetesFlag(flags, f, "Show the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps that the page shows first")
+	cmdutil.SchedulerFlag(flags, f)
 	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k or --sidecars: allow the actions that change apps or their data")
 	flags.BoolVar(&opts.readOnly, "read-only", false, "Reject the actions that change apps or their data")
 	flags.BoolVar(&opts.kept, "kept", false, "Also show the stored data of stopped apps, by starting a sidecar for each")
@@ -94,8 +97,6 @@ func (opts *options) validate() error {
 		return cmdutil.FlagErrorf("--address %q: use localhost or an IP address", opts.address)
 	case opts.port < 0 || opts.port > 65535:
 		return cmdutil.FlagErrorf("--port %d: use a number from 0 to 65535", opts.port)
-	case opts.Namespace == "":
-		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
 	case opts.kept && opts.Kubernetes:
 		return cmdutil.FlagErrorf("--kept opens a runtime directory; leave out --kubernetes")
 	case opts.readOnly && opts.allowChanges:
@@ -105,7 +106,7 @@ func (opts *options) validate() error {
 }
 
 func dashboardRun(ctx context.Context, opts *options) error {
-	src, err := opts.Open(ctx)
+	src, err := sourceflags.Monitored(ctx, opts.Factory, opts.namespace, opts.namespaceGiven)
 	if err != nil {
 		return err
 	}

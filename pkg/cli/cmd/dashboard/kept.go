@@ -68,7 +68,7 @@ func (opts *options) keptRun(ctx context.Context, src source.Source) (o runner.R
 	if err != nil {
 		return o, err
 	}
-	programs, err := opts.Source()
+	programs, err := opts.Programs()
 	if err != nil {
 		return o, err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/release"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -57,7 +56,7 @@ func (t *target) readRunFile() (*runfile.File, error) {
 
 // open connects to the cluster, and says what happens where.
 func (t *target) open(ctx context.Context, name, action string) (*release.Release, error) {
-	cluster, err := kube.Connect(t.Factory)
+	cluster, err := t.Cluster()
 	if err != nil {
 		return nil, err
 	}

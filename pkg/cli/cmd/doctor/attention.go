@@ -34,10 +34,8 @@ const (
 func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, attentionTimeout)
 	defer cancel()
-	flags := sourceflags.Options{
-		Factory: opts.Factory, Kubernetes: opts.kubernetes, Namespace: cmp.Or(opts.namespace, "default"), NamespaceGiven: opts.namespace != "",
-	}
-	src, err := flags.Open(ctx)
+	isGiven := opts.namespace != ""
+	src, err := sourceflags.Monitored(ctx, opts.Factory, cmp.Or(opts.namespace, "default"), isGiven)
 	if err != nil {
 		return nil // the checks have reported it
 	}
@@ -47,7 +45,7 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 	}
 	src.PodTokens = new(sidecars.PodTokens)
 	namespaces := []string{src.Namespace}
-	if !flags.NamespaceGiven || src.ByAddress() {
+	if !isGiven || src.ByAddress() {
 		namespaces, _ = src.Namespaces(ctx) // without the right to list them, it returns the user's own
 	}
 	hasApps := false

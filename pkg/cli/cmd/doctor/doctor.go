@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -23,7 +22,6 @@ import (
 type doctorOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
 	production bool
 	fix        bool
 	noWait     bool
@@ -80,7 +78,7 @@ Secret if you may, and otherwise uses DAPR_API_TOKEN.`,
 			return doctorRun(cmd.Context(), opts)
 		},
 	}
-	cmd.Flags().BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Check the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(cmd.Flags(), f, "Check the current Kubernetes cluster")
 	cmd.Flags().BoolVar(&opts.production, "production", false, "With -k: also check the cluster against the production guide")
 	cmd.Flags().BoolVar(&opts.fix, "fix", false, "Make the fixes that cannot lose data, and check again")
 	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "Report apps that are starting as not checked, instead of waiting for them")
@@ -137,7 +135,7 @@ func doctorRun(ctx context.Context, opts *doctorOptions) error {
 
 // target returns the scope to check and the function that checks it.
 func (opts *doctorOptions) target() (scope string, examine func(context.Context) []doctor.Finding, err error) {
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return "cluster", opts.examineCluster(), nil
 	}
 	if opts.production {
@@ -150,7 +148,7 @@ func (opts *doctorOptions) target() (scope string, examine func(context.Context)
 	if err != nil {
 		return "", nil, err
 	}
-	programs, err := opts.Source()
+	programs, err := opts.Programs()
 	if err != nil {
 		return "", nil, err
 	}
@@ -160,7 +158,7 @@ func (opts *doctorOptions) target() (scope string, examine func(context.Context)
 // examineCluster returns the function that checks the cluster. Without a usable
 // kubeconfig the problem is a finding, so that it appears in JSON output too.
 func (opts *doctorOptions) examineCluster() func(context.Context) []doctor.Finding {
-	client, err := kube.Connect(opts.Factory)
+	client, err := opts.Cluster()
 	if err != nil {
 		return func(context.Context) []doctor.Finding { return []doctor.Finding{doctor.Unreachable(err)} }
 	}

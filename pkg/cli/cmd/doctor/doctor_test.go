@@ -74,7 +74,7 @@ func TestTheLastLine(t *testing.T) {
 
 func TestNoClusterIsAFinding(t *testing.T) {
 	opts, out, _ := newOptions(false)
-	opts.kubernetes, opts.output = true, "json"
+	opts.Kubernetes, opts.output = true, "json"
 	opts.Kubeconfig = filepath.Join(t.TempDir(), "no-kubeconfig")
 	require.ErrorIs(t, doctorRun(t.Context(), opts), cmdutil.ErrSilent)
 	require.Contains(t, out.String(), `"scope": "cluster"`)
@@ -83,7 +83,7 @@ func TestNoClusterIsAFinding(t *testing.T) {
 
 func TestInterruptedDoctorPrintsNothing(t *testing.T) {
 	opts, out, _ := newOptions(false)
-	opts.kubernetes = true
+	opts.Kubernetes = true
 	opts.Kubeconfig = filepath.Join(t.TempDir(), "no-kubeconfig")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -271,7 +271,7 @@ func (opts *imageOptions) push(ctx context.Context, ref name.Tag, index v1.Image
 // names returns ref and, for a build from source, the name that "dapr init -k" asks for. Other programs than its own
 // also get a name that changes with them. The last name is the most exact one.
 func (opts *imageOptions) names(ref name.Tag, index v1.ImageIndex) ([]name.Tag, error) {
-	source, err := opts.Source()
+	source, err := opts.Programs()
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +298,7 @@ func (opts *imageOptions) programs() ([]image.Programs, error) {
 		}
 		return all, nil
 	}
-	source, err := opts.Source()
+	source, err := opts.Programs()
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func save(t *testing.T, target string, carried ...fs.FS) (out, errOut string) {
 	t.Helper()
 	streams, _, outBuf, errBuf := iostreams.Test()
 	f := cmdutil.NewFactory(nil, streams)
-	f.Source = func() (install.Source, error) {
+	f.Programs = func() (install.Source, error) {
 		mac := embedtest.Payload(t, "1.0.0", map[string]string{"daprd": "a program for macOS"})
 		return install.Source{Payload: mac, LinuxPayloads: carried, Beside: t.TempDir()}, nil
 	}
@@ -79,7 +79,7 @@ func (c cli) run(t *testing.T, command func(*imageOptions) *cobra.Command, args 
 	t.Helper()
 	streams, _, out, _ := iostreams.Test()
 	f := cmdutil.NewFactory(nil, streams)
-	f.Source = func() (install.Source, error) { return install.Source{LinuxPayloads: c.carried}, nil }
+	f.Programs = func() (install.Source, error) { return install.Source{LinuxPayloads: c.carried}, nil }
 	cmd := command(&imageOptions{Factory: f, released: c.released})
 	cmd.SetArgs(args)
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true

@@ -15,8 +15,7 @@ import (
 type initOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	slim       bool
+	slim bool
 	// version is a version of the runtime, or "latest" for this program's own.
 	version string
 	cluster clusterOptions
@@ -76,7 +75,7 @@ The command waits until all pods are ready. If it fails or is killed, run it aga
 				return err
 			}
 			notUsed := onlySelfHosted
-			if !opts.kubernetes {
+			if !opts.Kubernetes {
 				notUsed = onlyCluster
 			} else if err := opts.check(); err != nil {
 				return err
@@ -86,7 +85,7 @@ The command waits until all pods are ready. If it fails or is killed, run it aga
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Install in a Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Install in a Kubernetes cluster")
 	flags.BoolVarP(&opts.slim, "slim", "s", false, "Leave out the default components")
 	flags.StringVar(&opts.version, "runtime-version", "latest", "Version to install; only the version of this program is possible")
 	opts.cluster.define(cmd)
@@ -99,14 +98,14 @@ func initRun(ctx context.Context, opts *initOptions) error {
 	if opts.cluster.backup != "" {
 		return restoreRun(ctx, opts)
 	}
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}
 	l, err := opts.Layout()
 	if err != nil {
 		return err
 	}
-	source, err := opts.Source()
+	source, err := opts.Programs()
 	if err != nil {
 		return err
 	}

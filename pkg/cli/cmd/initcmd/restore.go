@@ -10,7 +10,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 )
 
@@ -21,7 +20,7 @@ func (opts *initOptions) checkRestore() error {
 	switch o := &opts.cluster; {
 	case !o.given(backupFlag):
 		return nil
-	case !opts.kubernetes || o.dev:
+	case !opts.Kubernetes || o.dev:
 		return cmdutil.FlagErrorf("--from-backup needs --kubernetes, and does not work with --dev")
 	case o.backup == "", o.backup == cmdutil.StandardStream && opts.IOStreams.IsStdinTTY():
 		return cmdutil.FlagErrorf("--from-backup must name a file, or be - with standard input redirected")
@@ -39,7 +38,7 @@ func restoreRun(ctx context.Context, opts *initOptions) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

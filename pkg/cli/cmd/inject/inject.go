@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/manifest"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
@@ -139,7 +138,7 @@ const findTimeout = 10 * time.Second
 // findControlPlane returns the namespace of the current cluster's control plane, or else the default one.
 func (opts *injectOptions) findControlPlane(ctx context.Context) string {
 	clusterGiven := opts.Kubeconfig != "" || opts.KubeContext != ""
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	switch {
 	case err != nil && !clusterGiven:
 		return installation.DefaultNamespace

@@ -3,24 +3,20 @@ package invoke
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 type invokeOptions struct {
 	*cmdutil.Factory
-
-	kubernetes bool
 
 	call     sidecarapi.Call
 	data     string
@@ -82,7 +78,7 @@ API server, so the app needs no public address.`,
 	flags.StringVarP(&opts.dataFile, "data-file", "f", "", "File with the request body, or - for standard input")
 	flags.StringVarP(&opts.call.Verb, "verb", "v", "POST", "HTTP method of the request")
 	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Directory of the sidecar's unix domain sockets")
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Call an app in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Call an app in the current Kubernetes cluster")
 	flags.StringVar(&opts.call.Session, "session", "", `Mark the call for this session of "dapr run --join"`)
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "raw", "json", "yaml")
@@ -98,14 +94,11 @@ API server, so the app needs no public address.`,
 }
 
 func invokeRun(ctx context.Context, opts *invokeOptions) error {
-	var cluster *kubernetes.Client
-	if opts.kubernetes {
-		var err error
-		if cluster, err = kube.Connect(opts.Factory); err != nil {
-			return err
-		}
+	src, err := opts.Source(cmp.Or(opts.call.Namespace.Name, "default"))
+	if err != nil {
+		return err
 	}
-	client, stop, err := sidecars.Connect(ctx, opts.Factory, cluster, opts.call)
+	client, stop, err := src.Connect(ctx, opts.call)
 	if err != nil {
 		return err
 	}

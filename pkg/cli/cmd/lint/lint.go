@@ -139,7 +139,7 @@ func lintRun(ctx context.Context, opts *lintOptions) error {
 }
 
 func (opts *lintOptions) checkValues(ctx context.Context, result *lint.Result) error {
-	source, err := opts.Source()
+	source, err := opts.Programs()
 	if err != nil {
 		return err
 	}

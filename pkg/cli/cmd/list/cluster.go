@@ -10,7 +10,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
@@ -30,7 +29,7 @@ type clusterApp struct {
 }
 
 func clusterRun(ctx context.Context, opts *listOptions) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

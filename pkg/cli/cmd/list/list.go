@@ -19,7 +19,6 @@ const commandLength = 20
 type listOptions struct {
 	*cmdutil.Factory
 
-	kubernetes    bool
 	allNamespaces bool
 	includeAsleep bool
 	namespace     string
@@ -61,7 +60,7 @@ only with --include-asleep.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "List the apps in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "List the apps in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "With -k: list the apps in this namespace only")
 	flags.BoolVarP(&opts.allNamespaces, "all-namespaces", "A", false, "With -k: list the apps in all namespaces (the default)")
 	flags.BoolVar(&opts.includeAsleep, "include-asleep", false, "With -k: add the apps that are scaled to zero to JSON and YAML output")
@@ -71,7 +70,7 @@ only with --include-asleep.`,
 }
 
 func listRun(ctx context.Context, opts *listOptions) error {
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}
 	if opts.Addresses != nil {

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
@@ -52,7 +51,7 @@ func fileRun(ctx context.Context, opts *logsOptions) error {
 		ids = append(ids, app.AppID)
 	}
 	opts.logs.ByTime = opts.json == nil && opts.IOStreams.IsStdoutTTY()
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterFileRun(ctx, opts, ids)
 	}
 	l, err := opts.Layout()
@@ -67,7 +66,7 @@ func fileRun(ctx context.Context, opts *logsOptions) error {
 }
 
 func clusterFileRun(ctx context.Context, opts *logsOptions, ids []string) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

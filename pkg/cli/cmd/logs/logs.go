@@ -15,10 +15,9 @@ import (
 type logsOptions struct {
 	*cmdutil.Factory
 
-	logs       logs.ShowOptions
-	runFile    string
-	kubernetes bool
-	namespace  string
+	logs      logs.ShowOptions
+	runFile   string
+	namespace string
 	// namespaceIsTyped says that the command line gives the namespace. isExclusive also holds in a project's directory.
 	namespaceIsTyped, isExclusive bool
 
@@ -87,7 +86,7 @@ error), traceID, and the other fields of a structured line.`,
 			if opts.output == "json" {
 				opts.json = &jsonLog{out: f.IOStreams.Out}
 			}
-			if opts.kubernetes && opts.source == "app" {
+			if opts.Kubernetes && opts.source == "app" {
 				return cmdutil.FlagErrorf(`--kubernetes shows only the logs of sidecars: use "kubectl logs" for those of the app`)
 			}
 			if opts.logs.AppID != "" {
@@ -118,7 +117,7 @@ error), traceID, and the other fields of a structured line.`,
 	cmdutil.EnumVar(cmd, &opts.source, "source", "", allSources, "Show only the lines of this program; --tail counts those of both", allSources, "app", "sidecar")
 	cmdutil.CommandLineOnly(flags, "source")
 	flags.IntVar(&opts.logs.Tail, "tail", -1, "Number of lines to show from the end of the log; -1 shows all")
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the log of a sidecar in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Show the log of a sidecar in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app: in a cluster, or that of a project")
 	flags.StringVarP(&opts.pod, "pod-name", "p", "", "With -k: pod of the app (default: the first, or all with --follow)")
 	cmdutil.TypedOutputFlag(cmd, &opts.output, "json")
@@ -128,7 +127,7 @@ error), traceID, and the other fields of a structured line.`,
 }
 
 func logsRun(ctx context.Context, opts *logsOptions) error {
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}
 	l, err := opts.Layout()

@@ -12,6 +12,7 @@ import (
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/mcpserver"
@@ -21,7 +22,10 @@ import (
 const maxMessage = 4 << 20
 
 type options struct {
-	sourceflags.Options
+	*cmdutil.Factory
+
+	namespace      string
+	namespaceGiven bool
 
 	project      string
 	allowChanges bool
@@ -29,7 +33,7 @@ type options struct {
 
 // NewCmdMCP returns the command "dapr mcp".
 func NewCmdMCP(f *cmdutil.Factory) *cobra.Command {
-	opts := &options{Options: sourceflags.Options{Factory: f}}
+	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "mcp",
 		Short: "Give a coding agent tools to inspect apps",
@@ -53,17 +57,17 @@ your apps call, use "dapr mcpservers".`,
   dapr mcp --kubernetes --namespace shop`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if opts.Namespace == "" {
-				return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+			if err := cmdutil.CheckNamespace(opts.namespace); err != nil {
+				return err
 			}
-			opts.NamespaceGiven = cmd.Flags().Changed("namespace")
+			opts.namespaceGiven = cmd.Flags().Changed("namespace")
 			return mcpRun(cmd.Context(), opts)
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.Kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
-	flags.StringVarP(&opts.Namespace, "namespace", "n", "default", "Namespace of the apps")
-	sourceflags.SchedulerFlag(flags, &opts.SchedulerNamespace)
+	cmdutil.KubernetesFlag(flags, f, "Show the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
+	cmdutil.SchedulerFlag(flags, f)
 	flags.StringVar(&opts.project, "project", ".", "Directory whose files the lint tool may read")
 	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "Add the tools that invoke, publish, cancel, replay, restart and manage workflows")
 	for _, name := range []string{"allow-changes", "project"} { // a variable for something else must not give an agent more rights
@@ -82,14 +86,17 @@ func mcpRun(ctx context.Context, opts *options) error {
 		return cmdutil.FlagErrorf("--project: %w", err)
 	}
 	o.Layout, _ = opts.Layout() // the tools that need it report the error
-	if o.Programs, err = opts.Source(); err != nil {
+	if o.Programs, err = opts.Programs(); err != nil {
 		return err
 	}
 	if opts.IOStreams.IsStdinTTY() {
 		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Info, "This server waits for an MCP client on standard input. Add the command to your editor's MCP settings. Ctrl-C stops it.")
 	}
 	opts.Status.SetFormat("json") // status lines, such as a cluster's warnings, must not get between the messages
-	server := mcpserver.New(opts.Open, o)
+	open := func(ctx context.Context) (source.Source, error) {
+		return sourceflags.Monitored(ctx, opts.Factory, opts.namespace, opts.namespaceGiven)
+	}
+	server := mcpserver.New(open, o)
 	// The SDK ends the calls that run when the input ends, but would wait for them after a signal.
 	server.AddReceivingMiddleware(func(next sdk.MethodHandler) sdk.MethodHandler {
 		return func(call context.Context, method string, req sdk.Request) (sdk.Result, error) {

@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/chartflags"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/migration"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -28,10 +27,10 @@ type options struct {
 	*cmdutil.Factory
 	migration migration.Options
 
-	kubernetes, dryRun, undo, yes bool
-	timeout                       int // seconds
-	registry                      string
-	set                           []string
+	dryRun, undo, yes bool
+	timeout           int // seconds
+	registry          string
+	set               []string
 }
 
 // NewCmdMigrate returns the command "dapr migrate".
@@ -65,7 +64,7 @@ jobs that start workflows.`,
 		},
 	}
 	flags, o := cmd.Flags(), &opts.migration
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Move a Kubernetes cluster (required)")
+	cmdutil.KubernetesFlag(flags, f, "Move a Kubernetes cluster (required)")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Check and print the plan, and change nothing")
 	flags.BoolVar(&opts.undo, "undo", false, "Return to Dapr from a migration that is not finished")
 	flags.BoolVarP(&opts.yes, "yes", "y", false, "Begin without asking")
@@ -87,7 +86,7 @@ jobs that start workflows.`,
 func (opts *options) check() (err error) {
 	o := &opts.migration
 	switch _, _, invalid := net.SplitHostPort(o.Etcd); {
-	case !opts.kubernetes:
+	case !opts.Kubernetes:
 		return cmdutil.FlagErrorf(`--kubernetes (-k) is required; in self-hosted mode, "dapr init" takes over Dapr's files`)
 	case o.Etcd != "" && invalid != nil:
 		return cmdutil.FlagErrorf("--etcd-endpoint %q is not HOST:PORT", o.Etcd)
@@ -106,7 +105,7 @@ func (opts *options) check() (err error) {
 }
 
 func (opts *options) run(ctx context.Context) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
@@ -20,9 +19,8 @@ import (
 type mtlsOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	out        string
-	output     string
+	out    string
+	output string
 }
 
 func newOptions(f *cmdutil.Factory) *mtlsOptions {
@@ -42,13 +40,13 @@ each other with certificates from the control plane, and encrypt their calls.`,
   dapr mtls renew-certificate --kubernetes`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := needsCluster(opts.kubernetes); err != nil {
+			if err := needsCluster(opts.Kubernetes); err != nil {
 				return err
 			}
 			return mtlsRun(cmd.Context(), opts)
 		},
 	}
-	cmd.Flags().BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use the current Kubernetes cluster (required)")
+	cmdutil.KubernetesFlag(cmd.Flags(), f, "Use the current Kubernetes cluster (required)")
 	cmdutil.TypedOutputFlag(cmd, &opts.output, "json", "yaml")
 	cmdutil.ClusterFlags(cmd, f)
 	cmd.AddCommand(NewCmdExport(f), NewCmdExpiry(f), NewCmdRenew(f))
@@ -63,7 +61,7 @@ func needsCluster(given bool) error {
 }
 
 func mtlsRun(ctx context.Context, opts *mtlsOptions) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}
@@ -87,7 +85,7 @@ func mtlsRun(ctx context.Context, opts *mtlsOptions) error {
 
 // bundle returns the cluster, its mTLS settings and its certificate authority.
 func (opts *mtlsOptions) bundle(ctx context.Context) (*kubernetes.Client, kubernetes.MTLS, *kubernetes.TrustBundle, error) {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return nil, kubernetes.MTLS{}, nil, err
 	}

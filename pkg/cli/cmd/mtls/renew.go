@@ -81,7 +81,7 @@ workflow histories stay readable. If the command is interrupted, repeat it. With
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Change the current Kubernetes cluster (required without --revoke)")
+	cmdutil.KubernetesFlag(flags, f, "Change the current Kubernetes cluster (required without --revoke)")
 	opts.ca.Define(cmd)
 	flags.StringVar(&opts.rootKey, "private-key", "", "File with the private key of the new root (default: a new key, which is not kept)")
 	flags.DurationVar(&opts.lifetime, "valid-until", authority.RootLifetime, "Time until the new certificates expire, such as 52w; a plain number means days")
@@ -120,7 +120,7 @@ func renewRun(ctx context.Context, opts *renewOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(opts.timeout)*time.Second)
 	defer cancel()
 	renew := opts.revokeSelfHosted
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		renew = opts.renewCluster
 	}
 	next, err := renew(ctx)

@@ -20,11 +20,11 @@ import (
 // checkMode checks the flags that depend on --kubernetes.
 func (opts *renewOptions) checkMode() error {
 	switch {
-	case !opts.kubernetes && !opts.revoke:
+	case !opts.Kubernetes && !opts.revoke:
 		return cmdutil.FlagErrorf("--kubernetes (-k) is required: a self-hosted authority renews itself, and --revoke replaces its key")
-	case !opts.kubernetes && opts.restart:
+	case !opts.Kubernetes && opts.restart:
 		return cmdutil.FlagErrorf("--restart needs --kubernetes (-k)")
-	case opts.kubernetes && (opts.credentials != "" || len(opts.peers) > 0):
+	case opts.Kubernetes && (opts.credentials != "" || len(opts.peers) > 0):
 		return cmdutil.FlagErrorf("--issuer-credentials and --peer do not work with --kubernetes (-k)")
 	case opts.credentials != "" && len(opts.peers) == 0 && !opts.force:
 		return cmdutil.FlagErrorf("only your sidecars on this machine are found: name each other sidecar and service of that sentry with --peer, or add --force")
@@ -70,7 +70,7 @@ func (opts *renewOptions) revokeIn(ctx context.Context, in *revocation.Installat
 		return authority.Bundle{}, err
 	}
 	opts.Status.Success("The old keys of %s are revoked. Running sidecars and services that were checked, and refuse them: %d", name, result.Refusing)
-	if !opts.kubernetes {
+	if !opts.Kubernetes {
 		opts.Status.Info("No cluster was changed. To revoke a cluster's key, add --kubernetes (-k)")
 	}
 	opts.Status.Info("Back up the new authority, because an earlier backup would restore the old keys. Replace other copies of the root, as in AWS IAM Roles Anywhere")

@@ -3,16 +3,14 @@ package publish
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
@@ -23,7 +21,6 @@ func NewCmdPublish(f *cmdutil.Factory) *cobra.Command {
 	var call sidecarapi.Call
 	var event sidecarapi.Event
 	var data, dataFile, metadata, output string
-	var inCluster bool
 	cmd := &cobra.Command{
 		Use:   "publish",
 		Short: "Publish an event to a topic",
@@ -65,19 +62,17 @@ type and data, it is published as it is.`,
 				return err
 			}
 			call.Namespace = cmdutil.MachineNamespace(cmd)
-			var cluster *kubernetes.Client
-			if inCluster {
-				if cluster, err = kube.Connect(f); err != nil {
-					return err
-				}
+			src, err := f.Source(cmp.Or(call.Namespace.Name, "default"))
+			if err != nil {
+				return err
 			}
-			client, stop, err := sidecars.Connect(cmd.Context(), f, cluster, call)
+			client, stop, err := src.Connect(cmd.Context(), call)
 			if err != nil {
 				return err
 			}
 			defer stop()
 			if !cmd.Flags().Changed("pubsub") {
-				if event.Pubsub, err = sidecars.OnlyPubSub(cmd.Context(), client, call.AppID); err != nil {
+				if event.Pubsub, err = cmdutil.OnlyPubSub(cmd.Context(), client, call.AppID); err != nil {
 					return err
 				}
 			}
@@ -110,7 +105,7 @@ type and data, it is published as it is.`,
 	flags.String(delayFlags[delayedevent.Key], "", "Key of a delayed event; it replaces the waiting one with the same key")
 	flags.Bool(delayFlags[delayedevent.Cancel], false, "Publish nothing, and cancel the delayed event with --deliver-key")
 	flags.StringVar(&event.Session, "session", "", `Mark the event for this session of "dapr run --join"`)
-	flags.BoolVarP(&inCluster, "kubernetes", "k", false, "Publish through an app in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Publish through an app in the current Kubernetes cluster")
 	cmdutil.CommandLineOnly(flags, "kubernetes") // scripts set DAPR_KUBERNETES for other commands, and publish on this machine
 	cmdutil.TypedOutputFlag(cmd, &output, "json", "yaml")
 	cmdutil.ClusterFlags(cmd, f)

@@ -160,7 +160,7 @@ func (opts *options) emptyNamespace(ctx context.Context, l layout.Layout, namesp
 	if !layout.Exists(l.LocalService()) {
 		return nil
 	}
-	source, err := opts.Source()
+	source, err := opts.Programs()
 	if err != nil {
 		return err
 	}

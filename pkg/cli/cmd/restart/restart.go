@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
@@ -18,11 +17,10 @@ import (
 type options struct {
 	*cmdutil.Factory
 
-	appID      string
-	kubernetes bool
-	namespace  sidecarapi.Namespace
-	seconds    int
-	output     string
+	appID     string
+	namespace sidecarapi.Namespace
+	seconds   int
+	output    string
 }
 
 // NewCmdRestart returns the command "dapr restart".
@@ -67,7 +65,7 @@ With --kubernetes, replace the pods of the app's Deployments and StatefulSets, a
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.appID, "app-id", "a", "", "ID of the app")
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Restart an app in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Restart an app in the current Kubernetes cluster")
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
 	flags.IntVar(&opts.seconds, "timeout", int(apps.RestartTimeout.Seconds()), "Seconds to wait for each app")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
@@ -94,17 +92,17 @@ func (opts *options) run(ctx context.Context, ids []string) error {
 func (opts *options) restart(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(opts.seconds)*time.Second)
 	defer cancel()
-	if !opts.kubernetes {
+	if !opts.Kubernetes {
 		l, err := opts.Layout()
 		if err != nil {
 			return err
 		}
 		return apps.Restart(ctx, l, opts.namespace, id)
 	}
-	if opts.namespace.Name == "" {
-		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+	if err := cmdutil.CheckNamespace(opts.namespace.Name); err != nil {
+		return err
 	}
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
@@ -47,7 +48,7 @@ func TestLogsOfARunFileInACluster(t *testing.T) {
 
 	streams, _, followed, _ := iostreams.Test()
 	f := cmdutil.NewFactory(p.env, streams)
-	f.KubeClient = p.cluster
+	f.Cluster = func() (*kubernetes.Client, error) { return p.cluster, nil }
 	ctx, stop := context.WithCancel(t.Context())
 	var command sync.WaitGroup
 	defer command.Wait()

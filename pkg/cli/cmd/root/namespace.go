@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
 )
 
@@ -23,14 +22,14 @@ var keepNamespace = []string{
 func followContext(cmd *cobra.Command, args []string, f *cmdutil.Factory) {
 	flag := cmd.Flags().Lookup("namespace")
 	usesDefault := flag != nil && !flag.Changed && flag.DefValue == "default"
-	if !usesDefault || flagText(cmd, "kubernetes") != "true" || slices.Contains(keepNamespace, cmd.CommandPath()) {
+	if !usesDefault || slices.Contains(keepNamespace, cmd.CommandPath()) {
 		return
 	}
 	appID := namedApp(cmd, args)
 	if cmd.Name() == "delete-all" && appID == "" {
 		return // A script that cleans up after the removed apps of default must not empty another namespace.
 	}
-	cluster, err := kube.Connect(f)
+	cluster, err := f.Cluster()
 	if err != nil {
 		return // The command reports it, after its own checks of the flags.
 	}

@@ -32,7 +32,7 @@ func TestCommandsTryTheNamespaceOfTheContext(t *testing.T) {
 		for _, line := range lines {
 			streams, _, out, errOut := iostreams.Test()
 			f := cmdutil.NewFactory(p.env, streams)
-			f.KubeClient = cluster
+			f.Cluster = func() (*kubernetes.Client, error) { return cluster, nil }
 			root := NewCmdRoot(f)
 			called, _, err := root.Find(strings.Fields(line))
 			require.NoError(t, err)

@@ -18,8 +18,7 @@ import (
 func followProject(cmd *cobra.Command, args []string, f *cmdutil.Factory) error {
 	flag := cmd.Flags().Lookup("namespace")
 	usesDefault := flag != nil && !cmdutil.Typed(flag) && flag.DefValue == "default"
-	onMachine := flagText(cmd, "kubernetes") != "true" && f.Addresses == nil
-	if !usesDefault || !onMachine || flagText(cmd, "run-file") != "" {
+	if !usesDefault || flagText(cmd, "run-file") != "" {
 		return nil
 	}
 	l, err := f.Layout()

@@ -89,11 +89,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 				return err
 			}
 			f.Status.SetFormat(chosenFormat(cmd))
-			if err := useAddresses(cmd, f); err != nil {
-				return err
-			}
-			followContext(cmd, args, f)
-			return followProject(cmd, args, f)
+			return resolveTarget(cmd, args, f)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if showVersion {

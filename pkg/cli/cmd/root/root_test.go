@@ -74,11 +74,11 @@ func (p *person) run(args ...string) (out, errOut string, code int) {
 	f := cmdutil.NewFactory(p.env, streams)
 	f.Now = func() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 	f.Status = cmdutil.NewPrinter(streams, f.Now, func() bool { return f.LogAsJSON })
-	f.Source = func() (install.Source, error) {
+	f.Programs = func() (install.Source, error) {
 		return install.Source{Payload: p.payload, Beside: p.home, Version: "1.0.0"}, nil
 	}
 	if p.cluster != nil {
-		f.KubeClient = p.cluster
+		f.Cluster = func() (*kubernetes.Client, error) { return p.cluster, nil }
 	}
 	code = execute(p.t.Context(), f, NewCmdRoot(f), args)
 	return outBuf.String(), errBuf.String(), code

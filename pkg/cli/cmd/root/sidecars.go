@@ -63,10 +63,15 @@ func useAddresses(cmd *cobra.Command, f *cmdutil.Factory) error {
 		}
 	}
 	f.Addresses = list
+	return nil
+}
+
+// followAddresses takes the namespace from the sidecars of --sidecars, and reports those that fail.
+func followAddresses(cmd *cobra.Command, f *cmdutil.Factory) error {
 	if group := wordsOf(cmd)[0]; group == "list" || group == "doctor" {
 		return nil // They report each address, whatever its namespace.
 	}
-	usable, failures, _ := list.Usable(cmd.Context())
+	usable, failures, _ := f.Addresses.Usable(cmd.Context())
 	if len(usable) == 0 {
 		return nil // The command reports it, after its own checks of the flags.
 	}
@@ -76,7 +81,7 @@ func useAddresses(cmd *cobra.Command, f *cmdutil.Factory) error {
 
 func warnOfIgnoredAddresses(cmd *cobra.Command, f *cmdutil.Factory) {
 	mayMislead := cmd.HasParent() && slices.Contains(mayLookRemote, wordsOf(cmd)[0]) && !addressed.Supports(wordsOf(cmd))
-	if mayMislead && f.Env.Get(sidecarsVariable) != "" && flagText(cmd, "kubernetes") != "true" {
+	if mayMislead && f.Env.Get(sidecarsVariable) != "" && !f.Kubernetes {
 		f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Warning, "%q ignores %s, because it needs more than a sidecar's API", cmd.CommandPath(), sidecarsVariable)
 	}
 }

@@ -21,7 +21,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
@@ -69,7 +68,7 @@ func clusterRun(ctx context.Context, opts *runOptions) (err error) {
 	if _, replicated := file.WithoutReplicas(); len(replicated) > 0 {
 		return fmt.Errorf(`the run file lists %s several times, which works only on this machine: keep one entry, and add pods with "kubectl scale"`, replicated[0])
 	}
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

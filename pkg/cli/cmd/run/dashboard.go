@@ -40,8 +40,7 @@ func (opts *runOptions) serveDashboard(ctx context.Context, s *runner.Streams, e
 }
 
 func (opts *runOptions) openDashboard(ctx context.Context, env []string) (url string, serve func() error, err error) {
-	flags := sourceflags.Options{Factory: opts.Factory, Namespace: cmp.Or(environ.Get(env, "NAMESPACE"), "default")}
-	src, err := flags.Open(ctx)
+	src, err := sourceflags.Monitored(ctx, opts.Factory, cmp.Or(environ.Get(env, "NAMESPACE"), "default"), true)
 	if err != nil {
 		return "", nil, err
 	}
@@ -51,6 +50,6 @@ func (opts *runOptions) openDashboard(ctx context.Context, env []string) (url st
 	if err != nil {
 		return "", nil, err
 	}
-	server := dashboard.New(src, dashboard.Options{ReadOnly: !src.OnMachine()})
+	server := dashboard.New(src, dashboard.Options{})
 	return "http://" + listener.Addr().String() + server.Path(), func() error { return server.Serve(ctx, listener) }, nil
 }

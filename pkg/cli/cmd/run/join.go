@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/joinpods"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
@@ -125,7 +124,7 @@ func joinRun(ctx context.Context, opts *runOptions) error {
 	if err != nil {
 		return err
 	}
-	client, err := kube.Connect(opts.Factory)
+	client, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

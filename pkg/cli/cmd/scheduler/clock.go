@@ -8,5 +8,5 @@ import (
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".
 func (opts *options) Now() time.Time {
-	return opts.Factory.Now().Add(testclock.TimelineFor(opts.Layout, opts.kubernetes).Offset())
+	return opts.Factory.Now().Add(testclock.TimelineFor(opts.Layout, opts.Kubernetes).Offset())
 }

@@ -56,7 +56,7 @@ func (opts *options) export(ctx context.Context, export func(context.Context, io
 	if err != nil {
 		return err
 	}
-	if n == 0 && !opts.kubernetes && opts.adminPort == 0 {
+	if n == 0 && !opts.Kubernetes && opts.adminPort == 0 {
 		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Warning,
 			"The export of the built-in scheduler is empty. For apps that run with --scheduler-host-address, add --admin-port.")
 	}

@@ -20,18 +20,20 @@ import (
 
 func TestAnEmptyExportOfTheBuiltInSchedulerWarns(t *testing.T) {
 	for name, c := range map[string]struct {
-		opts  options
-		jobs  int
-		warns bool
+		opts       options
+		kubernetes bool
+		jobs       int
+		warns      bool
 	}{
 		"empty":          {warns: true},
 		"with a job":     {jobs: 1},
-		"a cluster":      {opts: options{kubernetes: true}},
+		"a cluster":      {kubernetes: true},
 		"the user's own": {opts: options{adminPort: 50007}},
 	} {
 		for _, path := range []string{"-", filepath.Join(t.TempDir(), "jobs.backup")} {
 			streams, _, _, errOut := iostreams.Test()
 			c.opts.Factory = cmdutil.NewFactory(nil, streams)
+			c.opts.Kubernetes = c.kubernetes
 			require.NoError(t, c.opts.export(t.Context(), func(context.Context, io.Writer) (int, error) { return c.jobs, nil }, path))
 			require.Equal(t, c.warns, strings.Contains(errOut.String(), "--admin-port"), name)
 		}

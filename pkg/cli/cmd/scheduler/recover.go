@@ -26,7 +26,7 @@ One lost volume needs no command: its replica joins the others by itself.`,
 		Example: `  dapr scheduler recover --kubernetes`,
 		Args:    cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !opts.kubernetes {
+			if !opts.Kubernetes {
 				return cmdutil.FlagErrorf("--kubernetes (-k) is required: the scheduler of this machine has no replicas")
 			}
 			if err := cmdutil.CheckTimeout(timeout); err != nil {
@@ -46,12 +46,12 @@ func (opts *options) recoverCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	survivor, err := cluster.RecoverScheduler(ctx, opts.schedulerNamespace)
+	survivor, err := cluster.RecoverScheduler(ctx, opts.SchedulerNamespace)
 	if err != nil {
 		return err
 	}
 	done := opts.Status.Spin("Waiting for the replicas to join " + survivor)
-	err = cluster.WaitReady(ctx, opts.schedulerNamespace, "app.kubernetes.io/name="+kubernetes.Scheduler, kubernetes.Progress{
+	err = cluster.WaitReady(ctx, opts.SchedulerNamespace, "app.kubernetes.io/name="+kubernetes.Scheduler, kubernetes.Progress{
 		Problem: func(t kubernetes.Problem) { opts.Status.Warning("%s", t) },
 	})
 	done(err)

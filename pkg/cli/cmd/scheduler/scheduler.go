@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,11 +16,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
-	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
@@ -29,10 +23,8 @@ import (
 type options struct {
 	*cmdutil.Factory
 
-	kubernetes         bool
-	namespace          string
-	schedulerNamespace string
-	adminPort          uint16
+	namespace string
+	adminPort uint16
 
 	namespaceGiven func() bool
 	// jobs is set in "dapr jobs", whose output no script for Dapr's CLI reads.
@@ -95,9 +87,9 @@ cluster. That command also exports and imports.`
 // complete adds the flags that choose the scheduler, and the subcommands.
 func (opts *options) complete(cmd *cobra.Command, subcommands ...*cobra.Command) {
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use the scheduler of the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, opts.Factory, "Use the scheduler of the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
-	sourceflags.SchedulerFlag(flags, &opts.schedulerNamespace)
+	cmdutil.SchedulerFlag(flags, opts.Factory)
 	flags.Uint16Var(&opts.adminPort, "admin-port", 0, `Admin port of your own "controlplane scheduler" on this machine, usually 50007 (default: use the built-in scheduler)`)
 	cmdutil.CommandLineOnly(flags, "admin-port")
 	opts.namespaceGiven = func() bool { return flags.Changed("namespace") }
@@ -116,23 +108,23 @@ func (opts *options) use(ctx context.Context, do func(schedules.Scheduler) error
 func (opts *options) useDirectly(ctx context.Context, what string, do func(schedules.Scheduler) error) error {
 	return opts.useOr(ctx, "", do, func() error {
 		return fmt.Errorf("%s needs permission to list pods and to create pods/portforward in the namespace %s, because it covers all namespaces; "+
-			"ask the cluster's administrator", what, cmp.Or(opts.schedulerNamespace, "of the scheduler (--scheduler-namespace)"))
+			"ask the cluster's administrator", what, cmp.Or(opts.SchedulerNamespace, "of the scheduler (--scheduler-namespace)"))
 	})
 }
 
 // useOr calls forbidden in place of do if the user may not reach the scheduler. apps is the namespace that the command is
 // about, or "" for all.
 func (opts *options) useOr(ctx context.Context, apps string, do func(schedules.Scheduler) error, forbidden func() error) error {
-	if opts.namespace == "" {
-		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+	if err := cmdutil.CheckNamespace(opts.namespace); err != nil {
+		return err
 	}
 	connect := opts.onMachine
 	switch {
-	case opts.adminPort != 0 && opts.kubernetes:
+	case opts.adminPort != 0 && opts.Kubernetes:
 		return cmdutil.FlagErrorf("--admin-port is for a scheduler on this machine, and does not work with --kubernetes")
 	case opts.adminPort != 0:
 		connect = opts.atAdminPort
-	case opts.kubernetes:
+	case opts.Kubernetes:
 		connect = func(ctx context.Context) (*grpc.ClientConn, func(), error) { return opts.inCluster(ctx, apps) }
 	}
 	conn, stop, err := connect(ctx)
@@ -147,7 +139,7 @@ func (opts *options) useOr(ctx context.Context, apps string, do func(schedules.S
 }
 
 func (opts *options) useSidecars(ctx context.Context, do func(schedules.Scheduler) error) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}
@@ -169,16 +161,16 @@ func (opts *options) inCluster(ctx context.Context, apps string) (*grpc.ClientCo
 	if err != nil {
 		return nil, nil, err
 	}
-	return cluster.Scheduler(ctx, opts.schedulerNamespace)
+	return cluster.Scheduler(ctx, opts.SchedulerNamespace)
 }
 
-// findScheduler connects to the cluster, and sets schedulerNamespace unless the user has given it.
+// findScheduler connects to the cluster, and sets SchedulerNamespace unless the user has given it.
 func (opts *options) findScheduler(ctx context.Context, apps string) (*kubernetes.Client, error) {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return nil, err
 	}
-	opts.schedulerNamespace, err = sourceflags.SchedulerNamespace(ctx, cluster, opts.schedulerNamespace, apps)
+	opts.SchedulerNamespace, err = opts.FindScheduler(ctx, cluster, apps)
 	return cluster, err
 }
 
@@ -192,22 +184,15 @@ func (opts *options) atAdminPort(context.Context) (*grpc.ClientConn, func(), err
 }
 
 func (opts *options) onMachine(ctx context.Context) (*grpc.ClientConn, func(), error) {
-	l, err := opts.Layout()
+	src, err := opts.Source(opts.namespace)
 	if err != nil {
 		return nil, nil, err
 	}
-	if !install.Initialised(l) {
+	conn, stop, err := src.Scheduler(ctx)
+	if errors.Is(err, cmdutil.ErrNotInstalled) {
 		return nil, nil, opts.noScheduler()
 	}
-	source, err := opts.Source()
-	if err != nil {
-		return nil, nil, err
-	}
-	daprd, err := install.FindDaprd(ctx, l, source)
-	if err != nil {
-		return nil, nil, err
-	}
-	return local.Scheduler(ctx, l, filepath.Join(filepath.Dir(daprd), layout.ExecutableName(layout.ControlPlane)), opts.Env)
+	return conn, stop, err
 }
 
 // noScheduler explains a machine without the runtime. Installing it would not help a user whose sidecars run elsewhere.

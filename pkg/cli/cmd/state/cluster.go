@@ -7,12 +7,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/appstate"
 	"github.com/hyperdapr/dapr/pkg/cli/backup/transferpod"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 )
 
 // clusterSite returns the app that the flags choose in the current cluster.
 func (opts *transferOptions) clusterSite(ctx context.Context) (appstate.Site, error) {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -21,7 +20,7 @@ func (opts *transferOptions) clusterSite(ctx context.Context) (appstate.Site, er
 		stores = append(stores, cmp.Or(opts.importing.Rename[name], name))
 	}
 	site, err := transferpod.Open(ctx, cluster, transferpod.Options{
-		Namespace: opts.scope.Namespace, AppID: opts.scope.AppID, Stores: stores, Warn: opts.printer(cmdutil.Warning),
+		Namespace: opts.namespace, AppID: opts.appID, Stores: stores, Warn: opts.printer(cmdutil.Warning),
 	})
 	if err != nil {
 		return nil, err

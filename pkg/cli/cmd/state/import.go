@@ -90,7 +90,7 @@ func (opts *transferOptions) confirm(ctx context.Context, loss string) error {
 	// A read of the terminal cannot be interrupted, but the import must end if the app starts meanwhile.
 	answer := make(chan error, 1)
 	go func() {
-		yes, err := cmdutil.Confirm(opts.IOStreams.In, opts.IOStreams.ErrOut, "Replace the state of the app "+opts.scope.AppID+"?")
+		yes, err := cmdutil.Confirm(opts.IOStreams.In, opts.IOStreams.ErrOut, "Replace the state of the app "+opts.appID+"?")
 		if err == nil && !yes {
 			err = errors.New("the replacement was not confirmed")
 		}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
@@ -69,16 +68,16 @@ A row that cannot be decrypted is reported and left as it is. The exit code is t
 }
 
 func (opts *reencryptOptions) run(ctx context.Context) error {
-	found, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	found, err := opts.sidecars(ctx)
 	if err != nil {
 		return err
 	}
-	app, err := sidecars.OpenApp(ctx, found.Set, "keys")
+	app, err := sidecars.OpenApp(ctx, found, "keys")
 	if err != nil {
 		return err
 	}
 	defer app.Close()
-	opts.scope.AppID = app.ID
+	opts.appID = app.ID
 	stores, err := opts.askReplicas(ctx, opts.store)
 	if err != nil {
 		return err
@@ -120,14 +119,14 @@ const terminationTimeout = 2 * time.Minute
 func (opts *reencryptOptions) keyReports(ctx context.Context) (sidecars.Set, [][]stateapi.StoreKeys, error) {
 	deadline := time.Now().Add(terminationTimeout)
 	for first := true; ; first = false {
-		found, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+		found, err := opts.sidecars(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
-		reports, errs := sidecars.AskEach(ctx, found.Set, func(c sidecarapi.Client) ([]stateapi.StoreKeys, error) { return c.KeyUsage(ctx, false) })
+		reports, errs := sidecars.AskEach(ctx, found, func(c sidecarapi.Client) ([]stateapi.StoreKeys, error) { return c.KeyUsage(ctx, false) })
 		switch err := errors.Join(errs...); {
 		case err == nil:
-			return found.Set, reports, nil
+			return found, reports, nil
 		case !errors.Is(err, sidecars.ErrTerminating) || time.Now().After(deadline):
 			return nil, nil, fmt.Errorf("each replica must report its encryption keys: %w", err)
 		case first:
@@ -158,7 +157,7 @@ func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]s
 	}
 	if len(stores) == 0 {
 		return nil, fmt.Errorf(`the app %s has no open %s with a primaryEncryptionKey; set the key as a secretKeyRef, or run "dapr doctor"`,
-			opts.scope.AppID, strings.TrimSpace("state store "+name))
+			opts.appID, strings.TrimSpace("state store "+name))
 	}
 	return stores, nil
 }
@@ -255,7 +254,7 @@ func (opts *reencryptOptions) show(r reencrypted, store stateapi.StoreKeys) {
 	case cmdutil.IsData(opts.output):
 	case slices.ContainsFunc(store.Keys, func(k stateapi.KeyUsage) bool { return k.ID != r.KeyID }):
 		opts.Status.Success("%s. The app %s needs only the primary key (ID %s). Other apps, and older exports and backups, may still need the old keys",
-			summary, opts.scope.AppID, r.KeyID)
+			summary, opts.appID, r.KeyID)
 	default:
 		opts.Status.Success("%s", summary)
 	}

@@ -44,7 +44,7 @@ const schedulerFlag = "scheduler-host-address"
 func (opts *transferOptions) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	// The first two replace the flags of "dapr state", whose defaults need a running app.
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "ID of the app (required)")
+	flags.StringVarP(&opts.appID, "app-id", "a", "", "ID of the app (required)")
 	flags.StringSliceVarP(&opts.stores, "store", "s", nil, "Name of a state store of the source; repeatable (default: all)")
 	flags.BoolVar(&opts.force, "force", false, "Continue although something could change the state meanwhile")
 	flags.StringVar(&opts.runFile, "run-file", "", "Run file that has the app's resources, Configuration and variables, or its directory")
@@ -59,13 +59,13 @@ func (opts *transferOptions) addFlags(cmd *cobra.Command) {
 // site returns the place of the app that the flags choose, and the options for a transfer there.
 func (opts *transferOptions) site(cmd *cobra.Command) (site appstate.Site, o appstate.Options, err error) {
 	o = appstate.Options{
-		AppID: opts.scope.AppID, Namespace: opts.scope.Namespace, Stores: opts.stores, Force: opts.force,
+		AppID: opts.appID, Namespace: opts.namespace, Stores: opts.stores, Force: opts.force,
 		Progress: new(appstate.Progress), Warn: opts.printer(cmdutil.Warning),
 	}
 	if o.AppID == "" {
 		return nil, o, cmdutil.FlagErrorf("--app-id is required, because the app need not run during the %s", cmd.Name())
 	}
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		for _, name := range []string{"run-file", "resources-path", "config", schedulerFlag, "local-redis"} {
 			if cmdutil.Typed(cmd.Flag(name)) {
 				return nil, o, cmdutil.FlagErrorf("--%s is for a self-hosted app: leave it out with --kubernetes", name)
@@ -137,7 +137,7 @@ func (opts *transferOptions) runOptions(ctx context.Context) (runner.RunOptions,
 }
 
 func (opts *transferOptions) fromRunFile() (runner.RunOptions, error) {
-	plain := runner.RunOptions{AppID: opts.scope.AppID}
+	plain := runner.RunOptions{AppID: opts.appID}
 	switch {
 	case opts.runFile == "-":
 		return plain, cmdutil.FlagErrorf("--run-file must be a file or a directory")
@@ -160,7 +160,7 @@ func (opts *transferOptions) readRunFile(path string) (runner.RunOptions, error)
 	}
 	var ids []string
 	for _, app := range file.Apps {
-		if app.AppID != opts.scope.AppID {
+		if app.AppID != opts.appID {
 			ids = append(ids, app.AppID)
 			continue
 		}
@@ -175,7 +175,7 @@ func (opts *transferOptions) readRunFile(path string) (runner.RunOptions, error)
 		app.Env = append(app.Env, p.Variable())
 		return app.RunOptions, err
 	}
-	return runner.RunOptions{}, fmt.Errorf("the run file has no app %q; it has %s", opts.scope.AppID, strings.Join(ids, ", "))
+	return runner.RunOptions{}, fmt.Errorf("the run file has no app %q; it has %s", opts.appID, strings.Join(ids, ", "))
 }
 
 // printer returns a function that prints status lines to standard error, because standard output may have the export.

@@ -6,19 +6,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/states"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 )
 
 type options struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	scope      actors.Scope
-	store      string
-	output     string
+	namespace, appID string
+	store            string
+	output           string
 }
 
 // NewCmdState returns the command "dapr state" with its subcommands.
@@ -45,9 +43,9 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use an app in the current Kubernetes cluster")
-	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "ID of the app (default: the only one)")
+	cmdutil.KubernetesFlag(flags, f, "Use an app in the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app")
+	flags.StringVarP(&opts.appID, "app-id", "a", "", "ID of the app (default: the only one)")
 	flags.StringVarP(&opts.store, "store", "s", "", "Name of the state store (default: the only one, or statestore)")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdGet(opts), newCmdSet(opts), newCmdDelete(opts), newCmdExport(opts), newCmdImport(opts), newCmdReencrypt(opts)} {
@@ -58,13 +56,22 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 	return cmd
 }
 
+// sidecars returns those that the flags choose.
+func (opts *options) sidecars(ctx context.Context) (sidecars.Set, error) {
+	src, err := opts.Source(opts.namespace)
+	if err != nil {
+		return nil, err
+	}
+	return src.Sidecars(ctx, opts.appID)
+}
+
 // withStore calls use with the store that the flags choose.
 func (opts *options) withStore(ctx context.Context, use func(states.Store) error) error {
-	sidecars, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	found, err := opts.sidecars(ctx)
 	if err != nil {
 		return err
 	}
-	app, err := states.Open(ctx, sidecars)
+	app, err := states.Open(ctx, found)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
@@ -26,7 +25,7 @@ type serviceStatus struct {
 }
 
 func clusterRun(ctx context.Context, opts *statusOptions) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

@@ -25,9 +25,8 @@ import (
 type statusOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	namespace  string
-	output     string
+	namespace string
+	output    string
 }
 
 // NewCmdStatus returns the command "dapr status".
@@ -54,7 +53,7 @@ The command fails if the runtime is not installed.`,
 			return statusRun(cmd.Context(), opts)
 		},
 	}
-	cmd.Flags().BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the control plane in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(cmd.Flags(), f, "Show the control plane in the current Kubernetes cluster")
 	cmd.Flags().StringVarP(&opts.namespace, "namespace", "n", "", "With -k: your namespace, if you may not see the whole cluster (default: that of the context)")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml", "table")
@@ -76,7 +75,7 @@ type runtimeStatus struct {
 }
 
 func statusRun(ctx context.Context, opts *statusOptions) error {
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}
 	l, err := opts.Layout()

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -26,7 +25,7 @@ func clusterRun(ctx context.Context, opts *stopOptions) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

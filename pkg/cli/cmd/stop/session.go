@@ -9,14 +9,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
 
 func (opts *stopOptions) checkSession() error {
 	switch {
-	case !opts.kubernetes:
+	case !opts.Kubernetes:
 		return cmdutil.FlagErrorf("--session needs --kubernetes; to end your own session, stop its app: dapr stop APP-ID")
 	case opts.all || opts.runFile != "":
 		return cmdutil.FlagErrorf("--session ends one session: leave out --all and --run-file")
@@ -29,7 +28,7 @@ func (opts *stopOptions) checkSession() error {
 
 // endSession ends a session of "dapr run --join" on the given apps, or on all apps of the namespace.
 func endSession(ctx context.Context, opts *stopOptions) error {
-	client, err := kube.Connect(opts.Factory)
+	client, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

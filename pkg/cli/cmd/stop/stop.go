@@ -18,13 +18,12 @@ import (
 type stopOptions struct {
 	*cmdutil.Factory
 
-	appIDs     []string
-	namespace  sidecarapi.Namespace
-	runFile    string
-	all        bool
-	kubernetes bool
-	output     string
-	session    string
+	appIDs    []string
+	namespace sidecarapi.Namespace
+	runFile   string
+	all       bool
+	output    string
+	session   string
 	// clusterNamespace is --namespace if it is given, for --session.
 	clusterNamespace string
 	// stopped has the apps that --output prints.
@@ -94,7 +93,7 @@ the kubeconfig's context.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&appID, "app-id", "a", "", "ID of the app")
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Stop the apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Stop the apps of a run file, or a session, in a Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Stop the apps of a run file, or a session, in a Kubernetes cluster")
 	flags.StringVar(&opts.session, "session", "", "With -k: end this session of \"dapr run --join\"")
 	flags.StringP("namespace", "n", "default", "Namespace of the apps that are named by ID, or that run in a cluster")
 	flags.BoolVar(&opts.all, "all", false, "Stop all apps on this machine")
@@ -113,16 +112,16 @@ func (opts *stopOptions) check() error {
 	switch {
 	case opts.session != "":
 		return opts.checkSession()
-	case opts.namespace.Only && !opts.kubernetes && (opts.all || opts.runFile != ""):
+	case opts.namespace.Only && !opts.Kubernetes && (opts.all || opts.runFile != ""):
 		return cmdutil.FlagErrorf("--namespace is only for the ids of apps: --all and --run-file stop apps in every namespace")
-	case opts.all && opts.kubernetes:
+	case opts.all && opts.Kubernetes:
 		return cmdutil.FlagErrorf("--all works only on this machine; in a cluster, name the apps with --run-file")
 	case opts.all && (opts.runFile != "" || len(opts.appIDs) > 0):
 		return cmdutil.FlagErrorf("--all stops all apps: leave out --run-file and the ids of apps")
 	case opts.all:
 	case opts.runFile != "" && len(opts.appIDs) > 0:
 		return cmdutil.FlagErrorf("--run-file stops all apps in the file: leave out %s", strings.Join(opts.appIDs, ", "))
-	case opts.kubernetes && opts.runFile == "":
+	case opts.Kubernetes && opts.runFile == "":
 		return cmdutil.FlagErrorf("--kubernetes needs --run-file, the file that names the apps; to stop your own Deployment, use \"kubectl scale deployment NAME --replicas=0\"")
 	case opts.runFile == "" && len(opts.appIDs) == 0:
 		return cmdutil.FlagErrorf("the id of the app is missing: use \"dapr stop APP-ID\"; \"dapr list\" shows the running apps")
@@ -134,7 +133,7 @@ func stopRun(ctx context.Context, opts *stopOptions) error {
 	if opts.session != "" {
 		return endSession(ctx, opts)
 	}
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}
 	l, err := opts.Layout()

@@ -7,10 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 )
 
 type options struct {
@@ -19,10 +18,9 @@ type options struct {
 	kind  stores.Kind
 	words stores.Words
 
-	kubernetes bool
-	scope      actors.Scope
-	store      string
-	output     string
+	namespace, appID string
+	store            string
+	output           string
 }
 
 // NewCmdSearch returns the command "dapr search" with its subcommands.
@@ -63,9 +61,9 @@ In a cluster, you need permission to forward ports to the pods of the app.`, sho
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use an app in the current Kubernetes cluster")
-	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "ID of the app (default: the only one)")
+	cmdutil.KubernetesFlag(flags, f, "Use an app in the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app")
+	flags.StringVarP(&opts.appID, "app-id", "a", "", "ID of the app (default: the only one)")
 	flags.StringVarP(&opts.store, "store", "s", "", fmt.Sprintf("Name of the %s (default: the only one, or %s)", opts.words.Store, kind.DefaultStore()))
 	cmdutil.CommandLineOnly(flags, "store")                                 // DAPR_STORE names a state store
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
@@ -78,18 +76,27 @@ In a cluster, you need permission to forward ports to the pods of the app.`, sho
 	return cmd
 }
 
+// sidecars returns those that the flags choose.
+func (opts *options) sidecars(ctx context.Context) (sidecars.Set, error) {
+	src, err := opts.Source(opts.namespace)
+	if err != nil {
+		return nil, err
+	}
+	return src.Sidecars(ctx, opts.appID)
+}
+
 // withStore calls use with the store that the flags choose.
 func (opts *options) withStore(ctx context.Context, use func(stores.Store) error) error {
-	sidecars, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	found, err := opts.sidecars(ctx)
 	if err != nil {
 		return err
 	}
-	app, err := stores.Open(ctx, sidecars.Set)
+	app, err := stores.Open(ctx, found)
 	if err != nil {
 		return err
 	}
 	defer app.Close()
-	opts.scope.AppID = app.ID
+	opts.appID = app.ID
 	store, err := app.Store(ctx, opts.kind, opts.store)
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ An export is not a snapshot: it may miss what the app writes meanwhile.`, what),
 }
 
 func (opts *options) export(ctx context.Context, store stores.Store, only []string, path string) error {
-	opts.note(cmdutil.Pending, "Exporting the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
+	opts.note(cmdutil.Pending, "Exporting the %s %s of the app %s", opts.words.Store, store.Name, opts.appID)
 	counts, err := opts.withProgress("Exporting", func(progress *retrieval.Progress) error {
 		return cmdutil.WriteOutput(opts.IOStreams, path, func(w io.Writer) error { return retrieval.Export(ctx, store, only, w, progress) })
 	})
@@ -120,7 +120,7 @@ becomes the content of a document.`
 }
 
 func (opts *options) importInto(store stores.Store, run func(*retrieval.Progress) error) error {
-	opts.note(cmdutil.Pending, "Importing into the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
+	opts.note(cmdutil.Pending, "Importing into the %s %s of the app %s", opts.words.Store, store.Name, opts.appID)
 	counts, err := opts.withProgress("Importing", run)
 	summary := opts.items(counts.Done)
 	if counts.Existing > 0 {

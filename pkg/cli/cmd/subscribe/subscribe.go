@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
@@ -68,13 +67,17 @@ The command ends with the sidecar, after --count events, or when you press Ctrl-
 }
 
 func subscribeRun(ctx context.Context, opts *subscribeOptions) error {
-	client, stop, err := sidecars.Connect(ctx, opts.Factory, nil, opts.call)
+	src, err := opts.Source(cmp.Or(opts.call.Namespace.Name, "default"))
+	if err != nil {
+		return err
+	}
+	client, stop, err := src.Connect(ctx, opts.call)
 	if err != nil {
 		return err
 	}
 	defer stop()
 	if opts.pubsub == "" {
-		if opts.pubsub, err = sidecars.OnlyPubSub(ctx, client, opts.call.AppID); err != nil {
+		if opts.pubsub, err = cmdutil.OnlyPubSub(ctx, client, opts.call.AppID); err != nil {
 			return err
 		}
 	}

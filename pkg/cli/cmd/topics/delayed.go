@@ -14,7 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -121,11 +120,11 @@ cancel all that one app has published to the topic; the command then asks for co
 
 // delayed lists the selected topics with delayed events, also those of apps that do not run.
 func (opts *options) delayed(ctx context.Context, running sidecars.Set, sel topics.Selection) (delayedevents.Listing, error) {
-	flags := sourceflags.Options{
-		Factory: opts.Factory, Namespace: opts.namespace, NamespaceGiven: true, SchedulerNamespace: opts.schedulerNamespace, Kubernetes: opts.kubernetes,
-	}
-	src, err := flags.Open(ctx)
+	src, err := opts.Source(opts.namespace)
 	if err != nil {
+		return delayedevents.Listing{}, err
+	}
+	if err := src.Place().Reach(ctx); err != nil {
 		return delayedevents.Listing{}, err
 	}
 	return delayedevents.List(ctx, src, running, sel), nil
@@ -139,7 +138,7 @@ func (opts *options) findDelayed(ctx context.Context, args []string) (delayedeve
 		}
 	}
 	running, noSidecars := opts.sidecars(ctx)
-	l, err := opts.delayed(ctx, running.Set, opts.selection)
+	l, err := opts.delayed(ctx, running, opts.selection)
 	switch {
 	case err != nil:
 		return l, err
@@ -184,7 +183,7 @@ func (opts *options) listDelayed(ctx context.Context, l delayedevents.Listing, k
 
 func (opts *options) showDelayed(all []delayedevents.Topic) error {
 	t := cmdutil.Table{Headers: []string{"PUBSUB", "TOPIC", "PUBLISHER", "INSTANCES", "DELAYED", "NEXT"}}
-	now := opts.Now().Add(testclock.TimelineFor(opts.Layout, opts.kubernetes).Offset())
+	now := opts.Now().Add(testclock.TimelineFor(opts.Layout, opts.Kubernetes).Offset())
 	for _, d := range all {
 		next := "in " + opts.Remaining(d.Next.Sub(now))
 		if d.Next.Before(now) {

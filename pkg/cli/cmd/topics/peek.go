@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
@@ -70,13 +70,13 @@ The table shortens the data; --output json is exact.`,
 }
 
 // peek reads one page, or all events as one page if the limit is 0.
-func peek(ctx context.Context, sidecars actors.Sidecars, q topics.Query) (topics.Page, error) {
+func peek(ctx context.Context, all sidecars.Set, q topics.Query) (topics.Page, error) {
 	if q.Limit > 0 {
-		return topics.Peek(ctx, sidecars, q)
+		return topics.Peek(ctx, all, q)
 	}
 	q.Limit = topicapi.MaxLimit
 	for events := []topicapi.Event{}; ; {
-		page, err := topics.Peek(ctx, sidecars, q)
+		page, err := topics.Peek(ctx, all, q)
 		events = append(events, page.Events...)
 		if err != nil || page.Next == "" || page.Next == q.After {
 			page.Events = events

@@ -9,13 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/delayedevents"
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
@@ -24,10 +22,9 @@ import (
 type options struct {
 	*cmdutil.Factory
 
-	kubernetes                    bool
-	namespace, schedulerNamespace string
-	selection                     topics.Selection
-	output                        string
+	namespace string
+	selection topics.Selection
+	output    string
 }
 
 // NewCmdTopics returns the command "dapr topics" with its subcommands.
@@ -50,11 +47,11 @@ DAPR_API_TOKEN. In a cluster, you need permission to forward ports to the pods o
 		RunE: func(cmd *cobra.Command, _ []string) error { return opts.list(cmd.Context()) },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Query the sidecars in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Query the sidecars in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
 	flags.StringVarP(&opts.selection.AppID, "app-id", "a", "", "Choose the subscriptions of this app")
 	flags.StringVarP(&opts.selection.PubSub, "pubsub", "p", "", "Choose the topics of this component")
-	sourceflags.SchedulerFlag(flags, &opts.schedulerNamespace)
+	cmdutil.SchedulerFlag(flags, f)
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	cmd.AddCommand(newCmdPeek(opts), newCmdReplay(opts), newCmdPurge(opts), newCmdUnsubscribe(opts), newCmdDelayed(opts), newCmdCancel(opts))
 	for _, c := range append([]*cobra.Command{cmd}, cmd.Commands()...) {
@@ -64,14 +61,19 @@ DAPR_API_TOKEN. In a cluster, you need permission to forward ports to the pods o
 	return cmd
 }
 
-func (opts *options) sidecars(ctx context.Context) (actors.Sidecars, error) {
-	return kube.Sidecars(ctx, opts.Factory, opts.kubernetes, actors.Scope{Namespace: opts.namespace})
+// sidecars returns those that the flags choose.
+func (opts *options) sidecars(ctx context.Context) (sidecars.Set, error) {
+	src, err := opts.Source(opts.namespace)
+	if err != nil {
+		return nil, err
+	}
+	return src.Sidecars(ctx, "")
 }
 
 // choose selects a topic, and returns the sidecars.
-func (opts *options) choose(ctx context.Context, topic string) (actors.Sidecars, error) {
+func (opts *options) choose(ctx context.Context, topic string) (sidecars.Set, error) {
 	if opts.selection.Topic = topic; topic == "" {
-		return actors.Sidecars{}, cmdutil.FlagErrorf(`the topic is empty; "dapr topics" lists all`)
+		return nil, cmdutil.FlagErrorf(`the topic is empty; "dapr topics" lists all`)
 	}
 	return opts.sidecars(ctx)
 }
@@ -80,7 +82,7 @@ func (opts *options) list(ctx context.Context) error {
 	sidecars, noSidecars := opts.sidecars(ctx)
 	var later delayedevents.Listing
 	if !cmdutil.IsData(opts.output) {
-		later, _ = opts.delayed(ctx, sidecars.Set, opts.selection) // "dapr topics delayed" says what is in the way
+		later, _ = opts.delayed(ctx, sidecars, opts.selection) // "dapr topics delayed" says what is in the way
 	}
 	if noSidecars != nil && len(later.Topics) == 0 {
 		return noSidecars
@@ -111,7 +113,7 @@ func (opts *options) list(ctx context.Context) error {
 func (opts *options) showSubscribers(subscribers []topics.Subscriber) error {
 	t := cmdutil.Table{Headers: []string{"PUBSUB", "TOPIC", "APP ID", "INSTANCES", "WAITING", "OLDEST", "DEAD LETTERS", "DEAD-LETTER TOPIC"}}
 	var problems []string
-	clock := testclock.TimelineFor(opts.Layout, opts.kubernetes)
+	clock := testclock.TimelineFor(opts.Layout, opts.Kubernetes)
 	for _, s := range subscribers {
 		oldest, dead := "", ""
 		if s.Waiting != nil && !s.Waiting.Oldest.IsZero() {

@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
@@ -23,9 +22,8 @@ import (
 type uninstallOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	all        bool
-	dryRun     bool
+	all    bool
+	dryRun bool
 	// The next three are for --kubernetes.
 	dev       bool
 	yes       bool
@@ -83,7 +81,7 @@ namespace is deleted too if "dapr init" created it and it has no other pods.`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			notUsed := ignored
-			if !opts.kubernetes {
+			if !opts.Kubernetes {
 				notUsed = append(onlyCluster, ignored...)
 			} else if err := cmdutil.CheckTimeout(opts.timeout); err != nil {
 				return err
@@ -95,7 +93,7 @@ namespace is deleted too if "dapr init" created it and it has no other pods.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&opts.all, "all", false, "Also remove state, logs and changed files; with -k, all jobs, the CustomResourceDefinitions and all Dapr resources")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Print what would be removed, and remove nothing")
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Uninstall from a Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Uninstall from a Kubernetes cluster")
 	flags.BoolVar(&opts.dev, "dev", false, "With -k: also remove what \"dapr init --kubernetes --dev\" created")
 	flags.BoolVarP(&opts.yes, "yes", "y", false, "With -k and --all: delete the apps' Components and other resources without asking")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "With -k: namespace of the control plane (default: found automatically, if there is only one)")
@@ -106,7 +104,7 @@ namespace is deleted too if "dapr init" created it and it has no other pods.`,
 }
 
 func uninstallRun(ctx context.Context, opts *uninstallOptions) error {
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}
 	l, err := opts.Layout()
@@ -152,7 +150,7 @@ func uninstallRun(ctx context.Context, opts *uninstallOptions) error {
 
 func clusterRun(ctx context.Context, opts *uninstallOptions) error {
 	p := opts.Status
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/chartflags"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -27,7 +26,6 @@ const startTime = 30 * time.Second
 type upgradeOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
 	dryRun     bool
 	force      bool
 	namespace  string
@@ -86,7 +84,7 @@ To upgrade the runtime on this machine, use "dapr init".`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Upgrade the control plane of a Kubernetes cluster (required)")
+	cmdutil.KubernetesFlag(flags, f, "Upgrade the control plane of a Kubernetes cluster (required)")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Print the plan, and change nothing")
 	flags.BoolVar(&opts.force, "force", false, "Upgrade without testing the new image or the scheduler's database")
 	cmdutil.CommandLineOnly(flags, "force")
@@ -106,7 +104,7 @@ To upgrade the runtime on this machine, use "dapr init".`,
 }
 
 func (opts *upgradeOptions) check() error {
-	if !opts.kubernetes {
+	if !opts.Kubernetes {
 		return cmdutil.FlagErrorf("--kubernetes (-k) is required; to upgrade the runtime on this machine, use \"dapr init\"")
 	}
 	if err := cmdutil.CheckVersion(opts.version, version.Version()); err != nil {
@@ -119,7 +117,7 @@ func (opts *upgradeOptions) check() error {
 }
 
 func upgradeRun(ctx context.Context, opts *upgradeOptions) error {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return err
 	}

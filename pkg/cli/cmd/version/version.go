@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
@@ -23,8 +22,7 @@ import (
 type versionOptions struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	output     string
+	output string
 }
 
 // NewCmdVersion returns the command "dapr version".
@@ -52,7 +50,7 @@ With --kubernetes, print the version of the control plane too.`,
 			return versionRun(cmd.Context(), opts)
 		},
 	}
-	cmd.Flags().BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Include the control plane in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(cmd.Flags(), f, "Include the control plane in the current Kubernetes cluster")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")
 	return cmd
@@ -64,12 +62,12 @@ func versionRun(ctx context.Context, opts *versionOptions) error {
 		return err
 	}
 	skew := func() string { return "" }
-	if !opts.kubernetes {
+	if !opts.Kubernetes {
 		skew = opts.checkSkew(ctx)
 	}
 	v := versions{CLI: version.Version(), Runtime: install.RuntimeVersion(ctx, l, opts.Env)}
 	warning := ""
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		if v.ControlPlane, warning, err = opts.controlPlane(ctx); err != nil {
 			return err
 		}
@@ -92,7 +90,7 @@ func (opts *versionOptions) show(v versions) error {
 	}
 	// Existing scripts parse these lines, and expect the space after the first.
 	fmt.Fprintf(opts.IOStreams.Out, "CLI version: %s \nRuntime version: %s\n", v.CLI, v.Runtime)
-	if opts.kubernetes {
+	if opts.Kubernetes {
 		fmt.Fprintf(opts.IOStreams.Out, "Control plane version: %s\n", v.ControlPlane)
 	}
 	return nil
@@ -105,7 +103,7 @@ const skewTimeout = time.Second
 // returned function waits for the result: a warning, or "" if the versions fit or the
 // cluster does not respond.
 func (opts *versionOptions) checkSkew(ctx context.Context) (skew func() string) {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil || !cluster.NeedsNoLogin() {
 		return func() string { return "" }
 	}
@@ -136,7 +134,7 @@ type versions struct{ CLI, Runtime, ControlPlane string }
 // controlPlane returns the version of the control plane, "n/a" if there is none, or "unknown" if the user
 // may not see it, and a warning if the CLI does not support it.
 func (opts *versionOptions) controlPlane(ctx context.Context) (found, warning string, err error) {
-	cluster, err := kube.Connect(opts.Factory)
+	cluster, err := opts.Cluster()
 	if err != nil {
 		return "", "", err
 	}

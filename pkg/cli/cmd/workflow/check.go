@@ -60,7 +60,7 @@ directory, and needs no running app.`,
 			}
 			ctx := cmd.Context()
 			if opts.from != "" {
-				source, err := workflowcheck.FromFolder(opts.from, opts.scope.AppID, opts.query)
+				source, err := workflowcheck.FromFolder(opts.from, opts.appID, opts.query)
 				if err != nil {
 					return err
 				}
@@ -119,7 +119,7 @@ func (opts *checkOptions) runOnApp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	app, err := workflows.Open(ctx, sidecars, opts.scope.Namespace)
+	app, err := workflows.Open(ctx, sidecars, opts.namespace)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (opts *checkOptions) runOnApp(ctx context.Context) error {
 	if len(opts.world.Command) == 0 {
 		return opts.run(ctx, source)
 	}
-	appStores, err := stores.Open(ctx, sidecars.Set)
+	appStores, err := stores.Open(ctx, sidecars)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".
 func (opts *options) Now() time.Time {
-	return opts.Factory.Now().Add(testclock.TimelineFor(opts.Layout, opts.kubernetes).Offset())
+	return opts.Factory.Now().Add(testclock.TimelineFor(opts.Layout, opts.Kubernetes).Offset())
 }
 
 // timeFlag defines a flag with a time that may be relative to now. It is parsed again before the command runs, because

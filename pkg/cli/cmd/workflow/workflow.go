@@ -7,19 +7,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/flags/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
 
 type options struct {
 	*cmdutil.Factory
 
-	kubernetes bool
-	scope      actors.Scope
+	namespace, appID string
 	// needsNamedApp is set for a bulk change that cannot be undone. The user may mean an app whose worker is down.
 	needsNamedApp bool
 }
@@ -46,9 +43,9 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use a sidecar in the current Kubernetes cluster")
-	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "The app; not needed if only one runs, or only one has a workflow worker")
+	cmdutil.KubernetesFlag(flags, f, "Use a sidecar in the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app")
+	flags.StringVarP(&opts.appID, "app-id", "a", "", "The app; not needed if only one runs, or only one has a workflow worker")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, newCmd := range []func(*options) *cobra.Command{
 		newCmdRun, newCmdList, newCmdHistory, newCmdExplain, newCmdRaiseEvent,
@@ -61,13 +58,22 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 	return cmd
 }
 
+// sidecars returns those that the flags choose.
+func (opts *options) sidecars(ctx context.Context) (sidecars.Set, error) {
+	src, err := opts.Source(opts.namespace)
+	if err != nil {
+		return nil, err
+	}
+	return src.Sidecars(ctx, opts.appID)
+}
+
 // withApp calls use while it is connected to a sidecar of the app.
 func (opts *options) withApp(ctx context.Context, use func(*workflows.App) error) error {
 	found, err := opts.findSidecars(ctx)
 	if err != nil {
 		return err
 	}
-	app, err := workflows.Open(ctx, found, opts.scope.Namespace)
+	app, err := workflows.Open(ctx, found, opts.namespace)
 	if err != nil {
 		return err
 	}
@@ -80,22 +86,22 @@ const workerSearchTimeout = 15 * time.Second
 
 // findSidecars returns the sidecars that the flags select. Among several apps, it chooses the only one with a worker.
 // It chooses none if a sidecar does not respond, because that one may have a worker too.
-func (opts *options) findSidecars(ctx context.Context) (actors.Sidecars, error) {
-	all, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+func (opts *options) findSidecars(ctx context.Context) (sidecars.Set, error) {
+	all, err := opts.sidecars(ctx)
 	if err != nil || opts.needsNamedApp || len(all.AppIDs()) < 2 {
 		return all, err
 	}
 	search, cancel := context.WithTimeout(ctx, workerSearchTimeout)
 	defer cancel()
-	metadata, unanswered := sidecars.AskAll(search, all.Set, func(c sidecarapi.Client) (sidecarapi.Metadata, error) { return c.Metadata(search) })
+	metadata, unanswered := sidecars.AskAll(search, all, func(c sidecarapi.Client) (sidecarapi.Metadata, error) { return c.Metadata(search) })
 	var withWorker sidecars.Set
 	for i, m := range metadata {
 		if m.Workflows.ConnectedWorkers > 0 {
-			withWorker = append(withWorker, all.Set[i])
+			withWorker = append(withWorker, all[i])
 		}
 	}
 	if unanswered == nil && len(withWorker.AppIDs()) == 1 {
-		all.Set = withWorker
+		all = withWorker
 	}
 	return all, ctx.Err()
 }

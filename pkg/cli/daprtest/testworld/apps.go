@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
@@ -285,7 +285,7 @@ func sidecarVariable(app *runner.RunOptions, name string) string {
 // namespaceOf returns the namespace of an app's sidecar, or "".
 func namespaceOf(app *runner.RunOptions) string { return sidecarVariable(app, "NAMESPACE") }
 
-// scopeOf returns what finds and calls the sidecars in the namespace of an app.
-func scopeOf(app *runner.RunOptions) actors.Scope {
-	return actors.Scope{Namespace: cmp.Or(namespaceOf(app), "default"), Token: environ.Get(app.Env, "DAPR_API_TOKEN")}
+// sourceOf returns what finds and calls the sidecars in the namespace of an app.
+func (e *environment) sourceOf(app *runner.RunOptions) source.Source {
+	return source.Source{Layout: e.layout, Namespace: cmp.Or(namespaceOf(app), "default"), Token: environ.Get(app.Env, "DAPR_API_TOKEN")}
 }

@@ -29,14 +29,12 @@ func (e *environment) describeKeptApps(ctx context.Context) {
 	defer cancel()
 	for i := range e.opts.Apps {
 		app := &e.opts.Apps[i]
-		scope := scopeOf(app)
-		scope.AppID = app.AppID
-		found, err := actors.OnMachine(e.layout, scope)
+		found, err := e.sourceOf(app).Sidecars(ctx, app.AppID)
 		if err != nil {
 			continue // The app has ended.
 		}
 		describe := func(c sidecarapi.Client) (testapi.KeptApp, error) { return describeApp(ctx, c) }
-		kept, err := sidecars.Ask(ctx, found.Set[0], describe)
+		kept, err := sidecars.Ask(ctx, found[0], describe)
 		if err == nil {
 			err = kept.Write(testapi.KeptAppFile(e.layout.Root, app.AppID))
 		}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testops"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
@@ -170,21 +170,23 @@ func (e *environment) deadLetters(ctx context.Context) (all []Section) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	asked := make(map[actors.Scope]bool)
+	type access struct{ namespace, token string }
+	asked := make(map[access]bool)
 	for i := range e.opts.Apps {
-		scope := scopeOf(&e.opts.Apps[i])
+		src := e.sourceOf(&e.opts.Apps[i])
+		scope := access{src.Namespace, src.Token}
 		if asked[scope] {
 			continue
 		}
 		asked[scope] = true
-		sections := e.deadLettersIn(ctx, scope)
+		sections := e.deadLettersIn(ctx, src)
 		all = append(all, sections...)
 	}
 	return all
 }
 
-func (e *environment) deadLettersIn(ctx context.Context, scope actors.Scope) (all []Section) {
-	sidecars, err := actors.OnMachine(e.layout, scope)
+func (e *environment) deadLettersIn(ctx context.Context, src source.Source) (all []Section) {
+	sidecars, err := src.Sidecars(ctx, "")
 	if err != nil {
 		return nil // No sidecar has started.
 	}

@@ -9,7 +9,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
@@ -49,10 +48,7 @@ type replica struct {
 
 // Faults asks the pods of the apps that are not ending. objects are those of their revision.
 func (c Checker) Faults(ctx context.Context, appIDs []string, objects []*unstructured.Unstructured) (faults []Fault, err error) {
-	finder, err := c.finder()
-	if err != nil {
-		return nil, err
-	}
+	finder := c.finder()
 	all, err := finder.List(ctx, c.Namespace)
 	if err != nil {
 		return nil, err
@@ -82,7 +78,7 @@ func (c Checker) observe(ctx context.Context, set sidecars.Set) (o observation, 
 	if err != nil {
 		return o, err
 	}
-	engine, err := workflows.Open(ctx, actors.Sidecars{Set: set}, c.Namespace)
+	engine, err := workflows.Open(ctx, set, c.Namespace)
 	if err != nil {
 		return o, err
 	}

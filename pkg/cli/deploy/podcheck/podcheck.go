@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/stores"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
@@ -44,10 +43,8 @@ type Checker struct {
 	Timeout time.Duration
 }
 
-func (c Checker) finder() (sidecars.Finder, error) {
-	finder, err := sidecars.NewFinder(c.Factory, c.Cluster)
-	finder.PodTokens = new(sidecars.PodTokens)
-	return finder, err
+func (c Checker) finder() sidecars.Finder {
+	return sidecars.Finder{Cluster: c.Cluster, Token: c.Env.Get("DAPR_API_TOKEN"), PodTokens: new(sidecars.PodTokens)}
 }
 
 // App is a running app. Close it after use.
@@ -71,15 +68,12 @@ const maxCompleted = 100
 
 // Open lists the unfinished instances of an app. If recent is positive, it adds completed ones that are at most that old.
 func (c Checker) Open(ctx context.Context, appID string, recent time.Duration) (_ *App, err error) {
-	finder, err := c.finder()
-	if err != nil {
-		return nil, err
-	}
+	finder := c.finder()
 	found, err := finder.Find(ctx, c.Namespace, appID)
 	if err != nil {
 		return nil, err
 	}
-	engine, err := workflows.Open(ctx, actors.Sidecars{Set: found}, c.Namespace)
+	engine, err := workflows.Open(ctx, found, c.Namespace)
 	if err != nil {
 		return nil, err
 	}

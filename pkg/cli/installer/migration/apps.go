@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
@@ -138,7 +137,7 @@ func (m *Migration) recoverWorkflows(ctx context.Context, app App, pod sidecarPo
 	if err != nil {
 		return err
 	}
-	engine, err := workflows.Open(ctx, actors.Sidecars{Set: sidecars.Set{sidecar}}, app.Namespace)
+	engine, err := workflows.Open(ctx, sidecars.Set{sidecar}, app.Namespace)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,8 @@
-// Package appcontrol starts and stops the apps of a source, and reaches its scheduler, for the dashboard and for "dapr mcp".
+// Package appcontrol starts the stopped apps of a source, and reaches its scheduler, for the dashboard and for "dapr mcp".
 package appcontrol
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,34 +20,9 @@ import (
 // startTimeout is how long Start waits for the app.
 const startTimeout = time.Minute
 
-var errByAddress = errors.New("a sidecar's API cannot stop or restart its app: use the tool that has started it, such as Docker Compose or systemd")
-
-// Restart restarts a running app. In a cluster, Kubernetes replaces all its pods.
-func Restart(ctx context.Context, src source.Source, id string) error {
-	if src.InCluster() {
-		return src.Cluster.RestartApp(ctx, src.Namespace, id, time.Now())
-	}
-	if src.ByAddress() {
-		return errByAddress
-	}
-	return apps.Restart(ctx, src.Layout, onlyNamespace(src), id)
-}
-
-// Stop stops an app of this machine.
-func Stop(ctx context.Context, src source.Source, id string) error {
-	if src.ByAddress() {
-		return errByAddress
-	}
-	return apps.Stop(ctx, src.Layout, onlyNamespace(src), id)
-}
-
-func onlyNamespace(src source.Source) sidecarapi.Namespace {
-	return sidecarapi.Namespace{Name: src.Namespace, Only: true}
-}
-
 // Absent returns an app without a sidecar whose "dapr run -f" goes on. If they cannot be read, the overview says so.
 func Absent(src source.Source, id string) (a apps.Inactive, ok bool) {
-	all, _ := attention.Absent(src)
+	all, _ := src.Place().Absent()
 	i := slices.IndexFunc(all, func(a apps.Inactive) bool { return a.ID == id && a.RunEnded.IsZero() })
 	if i < 0 {
 		return a, false
@@ -116,7 +90,7 @@ func Scheduler(ctx context.Context, src source.Source, note func(string)) (s sch
 	if src.ByAddress() {
 		note("Only the named sidecars were asked. Left out: the progress of jobs, the timers of workflows, and other apps")
 		found, err := src.Sidecars(ctx, "")
-		return tenant.SchedulerOf(found.Set, src.Namespace, leftOut), func() {}, err
+		return tenant.SchedulerOf(found, src.Namespace, leftOut), func() {}, err
 	}
 	conn, stop, err := src.Scheduler(ctx)
 	if !tenant.Forbidden(err) {

@@ -178,31 +178,17 @@ func (a App) isUnread() bool {
 	return slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return s.Down == "" && (s.Silent != "" || s.Refuses) })
 }
 
-// Absent returns the apps without a sidecar whose "dapr run -f" goes on, or has ended with their crash. Only this machine has any.
-func Absent(src source.Source) ([]apps.Inactive, error) {
-	if !src.OnMachine() {
-		return nil, nil
-	}
-	all, err := apps.AllInactive(src.Layout)
-	return slices.DeleteFunc(all, func(a apps.Inactive) bool { return a.InNamespace() != src.Namespace }), err
-}
-
 // FailedSteps returns the steps of running run files whose last run has failed. Only this machine has any.
 func FailedSteps(src source.Source) (found []Item) {
-	if !src.OnMachine() {
-		return nil
-	}
-	notes, err := apps.FailedSteps(src.Layout)
+	notes, err := src.Place().FailedSteps()
 	if err != nil {
 		return []Item{Unread("the steps of run files", err, place(Diagnostics))}
 	}
 	for _, a := range notes {
-		if a.InNamespace() == src.Namespace {
-			found = append(found, Item{
-				Tone: "warn", Icon: "alert", Title: "The step " + strings.Join(a.WaitsFor, ", ") + " has failed", Place: place("logs", "id", a.ID),
-				Text: "The apps of " + a.RunFile + " were not restarted. The step runs again when you save a file that it watches.",
-			})
-		}
+		found = append(found, Item{
+			Tone: "warn", Icon: "alert", Title: "The step " + strings.Join(a.WaitsFor, ", ") + " has failed", Place: place("logs", "id", a.ID),
+			Text: "The apps of " + a.RunFile + " were not restarted. The step runs again when you save a file that it watches.",
+		})
 	}
 	return found
 }
@@ -235,13 +221,9 @@ func HealthOfAbsent(a apps.Inactive) Health {
 // Sleeping returns the apps that are scaled to zero, without their demand. It returns none if the user may not list
 // workloads, which the doctor reports.
 func Sleeping(ctx context.Context, src source.Source, running []traffic.App) []scaledtozero.App {
-	if !src.InCluster() {
-		return nil
-	}
-	apps, _ := scaledtozero.List(ctx, src.Cluster.Clientset.AppsV1(), src.Namespace, func(_, id string) bool {
+	return src.Place().Sleeping(ctx, func(id string) bool {
 		return slices.ContainsFunc(running, func(a traffic.App) bool { return a.ID == id })
 	})
-	return apps
 }
 
 // Asleep describes an app that is scaled to zero. unknown says why it has no demand, or is nil.

@@ -10,9 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 )
 
 // overdueAfter is how late a delayed event without a failed attempt may be. An app that is asleep needs time to wake.
@@ -29,7 +27,7 @@ func WhyOverdue(src source.Source, t delayedevents.Topic) string {
 		return t.Problem
 	case late < overdueAfter:
 		return ""
-	case src.OnMachine() && layout.Exists(testapi.KeptAppsFolder(src.Layout.Root)): // a test run that has ended publishes nothing
+	case src.Place().IsKeptRun(): // a test run that has ended publishes nothing
 		return ""
 	case t.Instances == 0:
 		return "No sidecar of " + t.AppID + " publishes them. They wait until one starts."
@@ -41,8 +39,8 @@ func WhyOverdue(src source.Source, t delayedevents.Topic) string {
 func OverdueEvents(ctx context.Context, src source.Source, s System) (found []Item) {
 	ids := responding(s.Running, func(traffic.Sidecar) bool { return true }) // events outlive their components
 	all, _ := src.Sidecars(ctx, "")                                          // without sidecars, the scheduler has the events
-	all.Set = slices.DeleteFunc(all.Set, func(s sidecars.Sidecar) bool { return !slices.Contains(ids, s.AppID) })
-	l := delayedevents.List(ctx, src, all.Set, topics.Selection{})
+	all = slices.DeleteFunc(all, func(s sidecars.Sidecar) bool { return !slices.Contains(ids, s.AppID) })
+	l := delayedevents.List(ctx, src, all, topics.Selection{})
 	for _, t := range l.Topics {
 		item := Item{
 			Tone: "warn", Icon: "clock", Title: "Delayed events from " + t.AppID + " to " + t.Topic + " are overdue", Text: WhyOverdue(src, t),

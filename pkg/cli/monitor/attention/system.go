@@ -46,7 +46,7 @@ func Look(ctx context.Context, src source.Source, monitor *traffic.Monitor) (s S
 		}
 	}
 	s.FailedSteps = FailedSteps(src)
-	announced, problem := Absent(src)
+	announced, problem := src.Place().Absent()
 	s.Rows, s.Problem = WithMissing(s.Rows, announced, nil, s.Edges), problem
 	return s, nil
 }

@@ -8,14 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/client/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
-	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
-	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -40,7 +37,7 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 	all, err := src.Sidecars(ctx, "")
 	var subscribers []topics.Subscriber
 	if err == nil {
-		all.Set = slices.DeleteFunc(all.Set, func(s sidecars.Sidecar) bool { return !slices.Contains(ids, s.AppID) })
+		all = slices.DeleteFunc(all, func(s sidecars.Sidecar) bool { return !slices.Contains(ids, s.AppID) })
 		subscribers, err = topics.List(ctx, all, topics.Selection{})
 	}
 	peeks := 0
@@ -78,7 +75,7 @@ func countOf(c *topicapi.Count, noun string) string {
 }
 
 // firstReason returns why the oldest dead letter is one, or "".
-func firstReason(ctx context.Context, all actors.Sidecars, sub topics.Subscriber) string {
+func firstReason(ctx context.Context, all sidecars.Set, sub topics.Subscriber) string {
 	q := topics.Query{Selection: topics.Selection{PubSub: sub.PubSub, Topic: sub.Topic, AppID: sub.AppID}, Of: topicapi.DeadLetters, Limit: 1}
 	page, _ := topics.Peek(ctx, all, q) // the count is useful without it
 	if len(page.Events) == 0 || page.Events[0].Origin == nil {
@@ -100,7 +97,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 		return ""
 	case row.ID == "" && !src.OnMachine() && time.Since(w.Oldest) < unseenPatience:
 		return ""
-	case src.OnMachine() && layout.Exists(testapi.KeptAppsFolder(src.Layout.Root)): // a test run that has ended delivers nothing
+	case src.Place().IsKeptRun(): // a test run that has ended delivers nothing
 		return ""
 	}
 	explained := slices.ContainsFunc(row.symptoms(), func(one symptom.Symptom) bool {

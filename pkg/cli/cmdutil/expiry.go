@@ -4,15 +4,7 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/spf13/cobra"
 )
-
-// ClusterFlags defines the flags that choose the cluster of kube.Connect.
-func ClusterFlags(cmd *cobra.Command, f *Factory) {
-	cmd.Flags().StringVar(&f.Kubeconfig, "kubeconfig", "", "Kubeconfig file of the cluster (default: the files in KUBECONFIG, else ~/.kube/config)")
-	cmd.Flags().StringVar(&f.KubeContext, "context", "", "Context in the kubeconfig (default: its current context)")
-}
 
 // WarnOfExpiry prints a warning when the cluster's root certificate expires soon.
 // Call it after the command's own output. output is the command's output format:

@@ -1,11 +1,10 @@
-package sidecars
+package cmdutil
 
 import (
 	"context"
 	"fmt"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 )
@@ -20,7 +19,7 @@ func OnlyPubSub(ctx context.Context, client sidecarapi.Client, appID string) (st
 	case len(names) == 1:
 		return names[0], nil
 	case len(names) > 1:
-		return "", cmdutil.FlagErrorf("the app %s has several pub/sub components: choose one of %s with --pubsub", appID, strings.Join(names, ", "))
+		return "", FlagErrorf("the app %s has several pub/sub components: choose one of %s with --pubsub", appID, strings.Join(names, ", "))
 	}
 	if why := client.WhyNo(instances.DefaultPubSub); why != "" {
 		return "", fmt.Errorf("the app %s has no pub/sub component. %s", appID, why)
