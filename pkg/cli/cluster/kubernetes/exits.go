@@ -31,35 +31,54 @@ type Exit struct {
 	isPrevious bool
 }
 
+// afterExit is where a container is after its last exit. In a crash loop it goes through terminated, backingOff and
+// restarted. The kubelet can report the first for much of the backoff, so backingOff alone misses loops.
+type afterExit int
+
+const (
+	noExit     afterExit = iota // it has had none, or waits for another reason, such as its image
+	terminated                  // the kubelet has not planned a restart yet
+	backingOff                  // it waits for its restart
+	restarted                   // it runs again
+)
+
+// lastExitOf reads the status of a container. The end is nil with noExit, and can be with backingOff.
+func lastExitOf(s *corev1.ContainerStatus) (afterExit, *corev1.ContainerStateTerminated) {
+	last := s.LastTerminationState.Terminated
+	switch {
+	case s.State.Terminated != nil:
+		return terminated, s.State.Terminated
+	case s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff":
+		return backingOff, last
+	case s.State.Running != nil && last != nil:
+		return restarted, last
+	}
+	return noExit, nil
+}
+
 // Exits returns the last exit of each of a pod's containers that has had one.
-//
-// A container in a crash loop goes through three states: Running, Terminated, and Waiting with the reason
-// CrashLoopBackOff. The kubelet can report Terminated for much of the backoff, so that reason alone misses loops.
 func Exits(pod *corev1.Pod) (exits []Exit) {
 	runsOnce := pod.Spec.RestartPolicy == corev1.RestartPolicyNever || pod.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
 	for i, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		e := Exit{Namespace: pod.Namespace, Pod: pod.Name, Container: s.Name, Restarts: s.RestartCount, Init: i < len(pod.Status.InitContainerStatuses)}
-		end, last := s.State.Terminated, s.LastTerminationState.Terminated
-		switch {
-		case end != nil && end.ExitCode == 0 && (e.Init || runsOnce):
+		after, end := lastExitOf(&s)
+		hasFinished := after == terminated && end.ExitCode == 0 && (e.Init || runsOnce)
+		if after == noExit || hasFinished {
 			continue
-		case end != nil:
-			e.Down = true
+		}
+		if end != nil {
 			e.Code = end.ExitCode
 			e.Since = end.FinishedAt.Time
+		}
+		e.Down = after != restarted
+		e.isPrevious = after != terminated
+		switch after {
+		case terminated:
 			e.Loops = s.RestartCount > 0 && end.FinishedAt.Sub(end.StartedAt.Time) < backoffReset
-		case s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff":
-			e.Down, e.Loops, e.isPrevious = true, true, true
-			if last != nil {
-				e.Code = last.ExitCode
-				e.Since = last.FinishedAt.Time
-			}
-		case s.State.Running != nil && last != nil:
-			e.isPrevious = true
-			e.Code = last.ExitCode
-			e.Since = s.State.Running.StartedAt.Time
+		case backingOff:
+			e.Loops = true
 		default:
-			continue
+			e.Since = s.State.Running.StartedAt.Time
 		}
 		exits = append(exits, e)
 	}

@@ -197,20 +197,18 @@ func (t Problem) lastExit() time.Time {
 // successfully counts as ready.
 func containerProblem(pod string, s *corev1.ContainerStatus) (Problem, bool) {
 	t := Problem{Pod: pod, Image: s.Image, restarts: s.RestartCount}
-	last := s.LastTerminationState.Terminated
+	after, end := lastExitOf(s)
 	switch {
-	case s.Ready, s.State.Terminated != nil && s.State.Terminated.ExitCode == 0:
+	case s.Ready, after == terminated && end.ExitCode == 0:
 		return t, false
-	case s.State.Terminated != nil:
-		return t.crashed(s.Name, s.State.Terminated, false), true
-	case last != nil && s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff":
-		return t.crashed(s.Name, last, true), true
+	case end != nil && after != restarted:
+		return t.crashed(s.Name, end, after == backingOff), true
 	case s.State.Waiting != nil:
 		t.Reason, t.Message = cmp.Or(s.State.Waiting.Reason, reasonStarting), s.State.Waiting.Message
 		return t, true
 	default:
 		t.Container, t.Reason = s.Name, reasonNotReady
-		t.earlier = last
+		t.earlier = end
 		return t, true
 	}
 }
