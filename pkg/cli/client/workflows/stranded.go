@@ -33,12 +33,6 @@ type Losses struct {
 	raised []string
 }
 
-// Stranded returns the Instances of Losses.
-func (a *App) Stranded(ctx context.Context, instances []workflowapi.Instance) ([]workflowapi.Instance, error) {
-	l, err := a.Losses(ctx, instances)
-	return l.Instances, err
-}
-
 // Losses examines the app and the given instances. Dapr does not create timers and activities again from a history, and
 // has no Subscriptions that raise events. Users terminate the Instances, so these leave out what would only lack a feature.
 func (a *App) Losses(ctx context.Context, instances []workflowapi.Instance) (Losses, error) {
