@@ -44,7 +44,7 @@ func TestASleepingAppNeedsAttentionOnlyIfItsWorkWaits(t *testing.T) {
 	now := time.Now()
 	for waited, label := range map[time.Duration]string{time.Second: "Asleep", time.Hour: "Not waking"} {
 		row := attention.Asleep(scaledtozero.App{ID: "mail", Demand: &scaledtozero.Demand{Due: 1, Since: now.Add(-waited)}}, nil, now)
-		assert.Equal(t, label, row.Health.Label)
+		assert.Equal(t, label, row.Health.Label())
 		items, _ := attention.OfApps([]appRow{row})
 		assert.Equal(t, label == "Not waking", len(items) > 0)
 	}

@@ -120,7 +120,7 @@ func describeNode(n mapNode, apps []appRow, users []string) mapNode {
 	case traffic.KindApp:
 		n.Icon, n.Link, n.Note, n.Tone = "app", link("app", "id", n.Name), "Not running", "warn"
 		if i := slices.IndexFunc(apps, func(a appRow) bool { return a.ID == n.Name }); i >= 0 {
-			n.Note, n.Tone = apps[i].Health.Label, apps[i].Health.Tone
+			n.Note, n.Tone = apps[i].Health.Label(), apps[i].Health.Tone()
 		} else if attention.External(n.Name) {
 			n.Link, n.Note, n.Tone = "", "External", ""
 		}

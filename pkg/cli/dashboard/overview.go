@@ -103,10 +103,10 @@ func (o *overview) add(row appRow) {
 	o.Sum.Failed += row.Now.Failed
 	if row.Asleep {
 		o.Asleep++
-	} else if row.Health.Tone != "done" {
+	} else if !row.Health.IsDone() {
 		o.Expected++
 	}
-	if row.Health.Tone == "ok" {
+	if row.Health.State == attention.Healthy {
 		o.Healthy++
 	}
 	if row.Now.P95 > o.Slowest.Now.P95 {

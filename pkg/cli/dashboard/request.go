@@ -147,7 +147,7 @@ func (r *request) notRunning(ctx context.Context, id string) *notice {
 	n.Title = id + " is not running"
 	if a, ok := appcontrol.Absent(r.Source, id); ok {
 		h := attention.HealthOfAbsent(a)
-		n.Text, n.Command = h.Label+". "+h.Why, ""
+		n.Text, n.Command = h.Label()+". "+h.Why, ""
 		if len(a.WaitsFor) == 0 {
 			n.Button = r.Button("Start", "play", "primary", link("app-start", "id", id))
 		}

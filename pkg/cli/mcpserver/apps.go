@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
@@ -84,7 +85,7 @@ func detailsAt(i attention.Item, s attention.System) object {
 	q := i.Values()
 	switch i.View {
 	case "app":
-		isDown := slices.ContainsFunc(s.Running, func(a traffic.App) bool { return a.ID == q["id"] && a.Sidecars[0].Down != "" })
+		isDown := slices.ContainsFunc(s.Running, func(a traffic.App) bool { return a.ID == q["id"] && a.Sidecars[0].Phase != source.Running })
 		if isDown || i.Start != "" {
 			return details("logs", "app", q["id"])
 		}
@@ -148,7 +149,7 @@ func appSummary(row attention.App) any {
 		joined = append(joined, session.User)
 	}
 	return object{
-		"app", row.ID, "health", row.Health.Label, "why", row.Health.Why, "replicas", len(row.Sidecars),
+		"app", row.ID, "health", row.Health.Label(), "why", row.Health.Why, "replicas", len(row.Sidecars),
 		"requests", row.Now.Total, "failed", row.Now.Failed, "p95Ms", row.Now.P95.Milliseconds(), "joinedBy", joined,
 	}
 }
@@ -156,7 +157,7 @@ func appSummary(row attention.App) any {
 func appFacts(row attention.App, edges map[traffic.Edge]traffic.Rate) (facts []object) {
 	for _, s := range row.Sidecars {
 		facts = append(facts, object{
-			"replica", s.Name, "health", attention.HealthOf(s).Label, "started", s.Started, "appPort", s.AppPort, "httpPort", s.HTTPPort, "grpcPort", s.GRPCPort,
+			"replica", s.Name, "health", attention.HealthOf(s).Label(), "started", s.Started, "appPort", s.AppPort, "httpPort", s.HTTPPort, "grpcPort", s.GRPCPort,
 			"protocol", s.Metadata.App.Protocol, "version", s.Metadata.Version, "workflowWorkers", s.Metadata.Workflows.ConnectedWorkers, "notLoaded", s.Closed, "missing", s.Missing,
 		})
 	}

@@ -21,8 +21,19 @@ import (
 // maxMetrics is the limit for the metrics of one sidecar, in bytes.
 const maxMetrics = 16 << 20
 
-// PodNotRunning is a value of Replica.Down.
-const PodNotRunning = "Pod not running"
+// Phase says whether the app of a replica runs.
+type Phase int
+
+// The phases.
+const (
+	Running Phase = iota
+	// Exited is an app of this machine whose sidecar goes on. Replica.ExitCode has its code.
+	Exited
+	// PodNotRunning is a pod that has not started yet, or has failed.
+	PodNotRunning
+	// PodCompleted is a pod that has done its work, like that of a Job.
+	PodCompleted
+)
 
 // Replica is one sidecar with its app. It has no secret, so all of it may be shown.
 type Replica struct {
@@ -32,10 +43,9 @@ type Replica struct {
 	Started time.Time
 	// The ports are 0 if there are none, or if they are not known.
 	AppPort, HTTPPort, GRPCPort, MetricsPort int
-	// Down says why the app does not run, or is "".
-	Down string
-	// Finished means that it is down without a failure, like the pod of a completed Job.
-	Finished bool
+	Phase                                    Phase
+	// ExitCode is set in the phase Exited.
+	ExitCode int
 	// History is zero unless "dapr run" has started it.
 	History apps.History
 	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
@@ -107,8 +117,8 @@ func ofInstance(i instances.Instance) Replica {
 	}
 	r.History = apps.HistoryOf(i)
 	if code, exited := i.AppExitCode(); exited {
-		r.Down = "Exited with code " + strconv.Itoa(code)
-		r.Finished = code == 0
+		r.Phase = Exited
+		r.ExitCode = code
 	}
 	for _, c := range i.Components {
 		if !c.Open {
@@ -131,6 +141,11 @@ func ofInstance(i instances.Instance) Replica {
 		return text, err
 	}
 	return r
+}
+
+// Finished reports whether the app has ended without a failure.
+func (r Replica) Finished() bool {
+	return r.Phase == PodCompleted || r.Phase == Exited && r.ExitCode == 0
 }
 
 // Connect returns a client of the sidecar, which works until stop is called.

@@ -41,9 +41,12 @@ func (c cluster) replica(sidecar sidecars.Sidecar) Replica {
 	pod := sidecar.Pod
 	r := Replica{Started: pod.Created, MetricsPort: pod.MetricsPort(), joinable: pod.Joinable()}
 	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
-	if !pod.Running() {
-		r.Down = PodNotRunning
-		r.Finished = pod.Succeeded()
+	switch {
+	case pod.Running():
+	case pod.Succeeded():
+		r.Phase = PodCompleted
+	default:
+		r.Phase = PodNotRunning
 	}
 	if !pod.Ending() {
 		r.Exit = pod.Exit()

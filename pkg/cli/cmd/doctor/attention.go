@@ -82,7 +82,7 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 		if app.Down {
 			logs := attention.Place{View: "logs", Query: []string{"id", app.ID}}
 			title := "the app " + app.ID + " has no ready replica"
-			if app.Loops() {
+			if app.Health.State == attention.CrashLoop {
 				title = "the app " + app.ID + " is in a crash loop"
 			}
 			f := findingOf(attention.Item{Title: title, Text: whyDown(app), Place: logs}, src)
@@ -94,7 +94,7 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 }
 
 func whyDown(app attention.App) string {
-	if app.Health.Tone == "ok" { // That describes only the sidecars.
+	if app.Health.State == attention.Healthy { // That describes only the sidecars.
 		return "its sidecar is ready, but the app has closed its port or fails its health checks"
 	}
 	return app.Health.Why

@@ -56,8 +56,8 @@ func Start(ctx context.Context, src source.Source, a apps.Inactive) error {
 	done := false
 	err = process.Poll(ctx, time.Now().Add(startTimeout), func() (bool, error) {
 		if again, ok := Absent(src, a.ID); ok && !slices.ContainsFunc(asked, again.Same) {
-			if h := attention.HealthOfAbsent(again); h.Tone != "done" {
-				return false, fmt.Errorf("%s has ended again: %s. %s", a.ID, strings.ToLower(h.Label), h.Why)
+			if h := attention.HealthOfAbsent(again); !h.IsDone() {
+				return false, fmt.Errorf("%s has ended again: %s. %s", a.ID, strings.ToLower(h.Label()), h.Why)
 			}
 			done = true
 		}

@@ -71,23 +71,24 @@ func Sort(items []Item) {
 func OfApps(rows []App) (found []Item, pending bool) {
 	anyStarts := slices.ContainsFunc(rows, App.isStarting)
 	for _, row := range rows {
-		if anyStarts && row.Health.Label == waiting {
+		if anyStarts && row.Health.State == Waiting {
 			pending = true
 			continue
 		}
-		c := Item{Tone: row.Health.Tone, Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label), Text: row.Health.Why, Place: place("app", "id", row.ID)}
+		c := Item{Tone: row.Health.Tone(), Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label()), Text: row.Health.Why, Place: place("app", "id", row.ID)}
 		c.exit = row.exit()
 		if row.Startable {
 			c.Start = row.ID
 		}
-		c.Unknown, c.NoSuchApp = row.Health.Label == unreachable, row.Health.Why == onlyCalled
+		c.Unknown = row.Health.State == Unreachable
+		c.NoSuchApp = row.Health.State == OnlyCalled
 		if c.Unknown {
 			c.Unread = "the app " + row.ID
 		}
-		if c.Tone == "bad" || c.Tone == "warn" {
+		if row.Health.needsAttention() {
 			found = append(found, c)
 		}
-		pending = pending || c.Tone == ""
+		pending = pending || row.Health.isUndecided()
 		if i := slices.IndexFunc(row.Sidecars, func(s traffic.Sidecar) bool { return s.Missing != "" }); i >= 0 {
 			found = append(found, Unread("the traffic of "+row.ID, row.Sidecars[i].Missing, c.Place))
 		}

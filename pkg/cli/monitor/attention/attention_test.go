@@ -161,7 +161,7 @@ func TestMetricsCountOnlyForSidecarsWithoutSymptoms(t *testing.T) {
 func TestAnAppMayTakeTimeToStart(t *testing.T) {
 	for started, entries := range map[time.Time]int{time.Now(): 0, longAgo: 2} {
 		sidecar := traffic.Sidecar{Replica: source.Replica{Started: started}, Asked: true, Unready: "the app does not listen"}
-		items, pending := OfApps([]App{NewApp(traffic.App{ID: "db", Sidecars: []traffic.Sidecar{sidecar}}, time.Now()), {Health: Health{"warn", waiting, ""}}})
+		items, pending := OfApps([]App{NewApp(traffic.App{ID: "db", Sidecars: []traffic.Sidecar{sidecar}}, time.Now()), {Health: Health{State: Waiting}}})
 		assert.Len(t, items, entries)
 		assert.Equal(t, entries == 0, pending)
 	}
@@ -226,7 +226,7 @@ func TestAnAppIsDownOnlyIfAllItsReplicasAre(t *testing.T) {
 	healthy := traffic.Sidecar{Asked: true}
 	broken := traffic.Sidecar{Asked: true, Unready: "no database"}
 	young := traffic.Sidecar{Replica: source.Replica{Started: time.Now()}, Asked: true, Unready: "no database"}
-	finished := traffic.Sidecar{Replica: source.Replica{Down: source.PodNotRunning, Finished: true}}
+	finished := traffic.Sidecar{Replica: source.Replica{Phase: source.PodCompleted}}
 	of := func(all ...traffic.Sidecar) App { return NewApp(traffic.App{ID: "shop", Sidecars: all}, time.Now()) }
 
 	assert.True(t, of(broken, broken).Down)

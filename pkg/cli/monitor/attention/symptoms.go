@@ -49,7 +49,7 @@ func (s System) symptoms() (found []Item) {
 		for _, one := range row.symptoms() {
 			switch {
 			case one.Kind == symptom.Scope && s.row(one.Name).ID != "":
-			case one.Kind == symptom.UnreadyWorker && row.Health.Label == starting: // Many healthy apps connect before they listen.
+			case one.Kind == symptom.UnreadyWorker && row.Health.State == Starting: // Many healthy apps connect before they listen.
 			case one.Kind == symptom.Actor:
 				found = append(found, s.ofActorCalls(row, one))
 			case one.Kind == symptom.AppDown:
@@ -60,7 +60,7 @@ func (s System) symptoms() (found []Item) {
 				item := OfSymptom(row.ID, one)
 				item.Text += s.howToDrop(row.ID, one)
 				found = append(found, item)
-			case s.row(one.Name).Health.Label != starting:
+			case s.row(one.Name).Health.State != Starting:
 				found = append(found, s.ofCalls(row, one))
 			}
 		}

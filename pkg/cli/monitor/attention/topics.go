@@ -93,7 +93,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 		return ""
 	case row.Starting && len(row.Sidecars) == 0:
 		return ""
-	case row.Asleep, row.Health.Label == waiting, len(row.Sidecars) > 0 && !row.reports():
+	case row.Asleep, row.Health.State == Waiting, len(row.Sidecars) > 0 && !row.reports():
 		return ""
 	case row.ID == "" && !src.OnMachine() && time.Since(w.Oldest) < unseenPatience:
 		return ""
