@@ -76,7 +76,7 @@ var (
 func daprd() ([]byte, error) {
 	var help bytes.Buffer
 	noEnv := func(string) (string, bool) { return "", false }
-	if err := sidecar.Main(context.Background(), []string{"--help"}, noEnv, &help, io.Discard); err != nil {
+	if err := sidecar.Main(context.Background(), []string{"--help"}, noEnv, nil, &help, io.Discard); err != nil {
 		return nil, err
 	}
 	var b bytes.Buffer

@@ -53,7 +53,7 @@ func TestNoEffectMatchesWarningsOfSidecar(t *testing.T) {
 			return dir, true
 		}
 		return "", false
-	}, log, log)
+	}, nil, log, log)
 	require.NoError(t, err, log.text.String())
 
 	var warnings []string

@@ -8,7 +8,7 @@ import (
 )
 
 func TestWorkflowKeysWithoutEffectAreReportedAndRemoved(t *testing.T) {
-	c, err := LoadConfiguration(configFile(t, `  workflow:
+	c, err := LoadConfiguration(nil, configFile(t, `  workflow:
     keys: [{name: ingest, key: input.tenant}, {name: ingest, key: input.user}, {name: report}, {key: input.tenant}]
 `))
 	require.NoError(t, err)

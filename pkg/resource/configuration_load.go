@@ -19,16 +19,11 @@ func NewConfiguration() *Configuration {
 	return c
 }
 
-// LoadConfiguration merges the Configurations of the files over the defaults. A
-// field or list of a later document replaces the same field or list of an earlier
-// one. The error joins an *Error for each mistake. Harmless mistakes alone are no error; they are in
-// the Warnings of the result.
-func LoadConfiguration(files ...string) (*Configuration, error) {
-	return LoadConfigurationWith(nil, files...)
-}
-
-// LoadConfigurationWith is LoadConfiguration with the values of ${NAME} and $NAME, unless lookupEnv is nil.
-func LoadConfigurationWith(lookupEnv func(string) (string, bool), files ...string) (*Configuration, error) {
+// LoadConfiguration merges the Configurations of the files over the defaults. A field or list of a later document
+// replaces the same field or list of an earlier one. lookupEnv, unless it is nil, gives the values of ${NAME} and $NAME.
+// The error joins an *Error for each mistake. Harmless mistakes alone are no error; they are in the Warnings of the
+// result.
+func LoadConfiguration(lookupEnv func(string) (string, bool), files ...string) (*Configuration, error) {
 	merged := NewConfiguration()
 	var errs []error
 	for _, file := range files {

@@ -8,7 +8,7 @@ import (
 
 func TestBadMetricRulesAreReportedAndIgnored(t *testing.T) {
 	for _, section := range []string{"metric", "metrics"} {
-		c, err := LoadConfiguration(configFile(t, "  "+section+`:
+		c, err := LoadConfiguration(nil, configFile(t, "  "+section+`:
     rules:
     - name: dapr_http_server_latency
       labels: [{name: path, regex: {good: "/orders/.+", bad: "(?=x)"}}, {regex: {a: b}}]

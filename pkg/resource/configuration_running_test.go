@@ -8,7 +8,7 @@ import (
 )
 
 func TestMaxRunningNeedsNoOtherLimit(t *testing.T) {
-	c, err := LoadConfiguration(configFile(t, `  workflow:
+	c, err := LoadConfiguration(nil, configFile(t, `  workflow:
     keys: [{name: b, key: "null"}]
     workflowConcurrencyLimits: [{name: a, maxRunning: 3}, {name: b, perKey: {maxRunning: 1}}]
 `), configFile(t, "  workflow: {activityTimeout: 1s}\n"))
@@ -37,7 +37,7 @@ func TestMaxRunningWithoutEffectIsRefused(t *testing.T) {
 		{"activityConcurrencyLimits: [{name: a, maxRunning: 1}]", "only workflows have this limit"},
 		{"activityConcurrencyLimits: [{name: a, perKey: {maxRunning: 1}}]", "only workflows have this limit"},
 	} {
-		_, err := LoadConfiguration(configFile(t, "  workflow: {"+c[0]+"}\n"))
+		_, err := LoadConfiguration(nil, configFile(t, "  workflow: {"+c[0]+"}\n"))
 		assert.ErrorContains(t, err, c[1], c[0])
 	}
 }

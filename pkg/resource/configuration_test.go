@@ -23,7 +23,7 @@ func configFile(t *testing.T, spec string) string {
 func TestConfigurationDefaults(t *testing.T) {
 	for name, files := range map[string][]string{"no file": nil, "an empty spec": {configFile(t, "  tracing: {otel: {}}\n")}} {
 		t.Run(name, func(t *testing.T) {
-			c, err := LoadConfiguration(files...)
+			c, err := LoadConfiguration(nil, files...)
 			require.NoError(t, err)
 			assert.True(t, c.MetricsEnabled())
 			assert.False(t, *c.Metrics().RecordErrorCodes)
@@ -41,7 +41,7 @@ func TestConfigurationDefaults(t *testing.T) {
 
 // The test file must contain all fields, and the decoder must know them.
 func TestConfigurationHasEveryField(t *testing.T) {
-	c, err := LoadConfiguration("testdata/configuration.yaml")
+	c, err := LoadConfiguration(nil, "testdata/configuration.yaml")
 	require.NoError(t, err)
 	assertNoZero(t, reflect.ValueOf(c.Spec), "spec")
 
@@ -100,7 +100,7 @@ func TestLoadConfigurationMerges(t *testing.T) {
   features: [{name: C, enabled: true}]
   logging: {apiLogging: {enabled: true}}
 `)
-	c, err := LoadConfiguration(first, second)
+	c, err := LoadConfiguration(nil, first, second)
 	require.NoError(t, err)
 	assert.Equal(t, "0.5", c.Spec.Tracing.SamplingRate, "the later file wins")
 	assert.Equal(t, "http://a", c.Spec.Tracing.Zipkin.EndpointAddress, "fields that the later file does not set")
@@ -158,7 +158,7 @@ func TestLoadConfigurationNamesEveryMistake(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := configFile(t, tt.spec)
-			c, err := LoadConfiguration(file)
+			c, err := LoadConfiguration(nil, file)
 			assert.Nil(t, c)
 			require.Error(t, err)
 			assert.Equal(t, tt.want, strings.Split(strings.ReplaceAll(err.Error(), file, ""), "\n"))
@@ -168,9 +168,9 @@ func TestLoadConfigurationNamesEveryMistake(t *testing.T) {
 
 func TestLoadConfigurationNamesBadFiles(t *testing.T) {
 	dir := directory(t, map[string]string{"a.yaml": store("a", "")})
-	_, err := LoadConfiguration(filepath.Join(dir, "none.yaml"))
+	_, err := LoadConfiguration(nil, filepath.Join(dir, "none.yaml"))
 	require.ErrorIs(t, err, os.ErrNotExist)
-	_, err = LoadConfiguration(filepath.Join(dir, "a.yaml"))
+	_, err = LoadConfiguration(nil, filepath.Join(dir, "a.yaml"))
 	assert.ErrorContains(t, err, "a.yaml: the file contains no Configuration")
 }
 
@@ -186,7 +186,7 @@ func TestLoadConfigurationAcceptsIncompleteFiles(t *testing.T) {
 		"empty durations":       {"spec: {mtls: {workloadCertTTL: \"\", allowedClockSkew: \"\"}}\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, err := LoadConfiguration(filepath.Join(directory(t, map[string]string{"c.yaml": tt.document}), "c.yaml"))
+			c, err := LoadConfiguration(nil, filepath.Join(directory(t, map[string]string{"c.yaml": tt.document}), "c.yaml"))
 			require.NoError(t, err)
 			assert.Equal(t, tt.rate, c.Spec.Tracing.SamplingRate)
 			assert.Equal(t, Duration(24*time.Hour), c.Spec.MTLS.WorkloadCertTTL)

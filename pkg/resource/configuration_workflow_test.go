@@ -10,7 +10,7 @@ import (
 )
 
 func TestWorkflowSettingsWithoutEffectAreReportedAndRemoved(t *testing.T) {
-	c, err := LoadConfiguration(configFile(t, `  metrics: {workflow: {latencyDistributionBuckets: [1], latencyDistributionUnits: weeks}}
+	c, err := LoadConfiguration(nil, configFile(t, `  metrics: {workflow: {latencyDistributionBuckets: [1], latencyDistributionUnits: weeks}}
   workflow:
     maxConcurrentActivityInvocations: -1
     activityConcurrencyLimits: [{name: pay, maxConcurrent: 2}, {name: pay, maxConcurrent: 3}, {name: ship}, {maxConcurrent: 1}]
@@ -37,19 +37,19 @@ func TestWorkflowBuckets(t *testing.T) {
 		"{workflow: {latencyDistributionBuckets: [1, 1, 60], latencyDistributionUnits: s}}": {1000, 60_000},
 		"{workflow: {latencyDistributionBuckets: [2], latencyDistributionUnits: 100ms}}":    {200},
 	} {
-		c, err := LoadConfiguration(configFile(t, "  metrics: "+metrics+"\n"))
+		c, err := LoadConfiguration(nil, configFile(t, "  metrics: "+metrics+"\n"))
 		require.NoError(t, err)
 		assert.Equal(t, want, c.Metrics().WorkflowBuckets(), metrics)
 	}
 }
 
 func TestAnUnknownReactionToACodeMismatchIsRefused(t *testing.T) {
-	_, err := LoadConfiguration(configFile(t, "  workflow: {onCodeMismatch: stal}\n"))
+	_, err := LoadConfiguration(nil, configFile(t, "  workflow: {onCodeMismatch: stal}\n"))
 	require.ErrorContains(t, err, `spec.workflow.onCodeMismatch: "stal" is not one of fail, stall`)
 }
 
 func TestDispatchModes(t *testing.T) {
-	c, err := LoadConfiguration(configFile(t, `  workflow:
+	c, err := LoadConfiguration(nil, configFile(t, `  workflow:
     activityDispatchMode: hashed
     activityConcurrencyLimits: [{name: render, dispatchMode: pull}]
     workflowConcurrencyLimits: [{name: video, maxConcurrent: 1, dispatchMode: pull}]
@@ -63,13 +63,13 @@ func TestDispatchModes(t *testing.T) {
 	require.Len(t, c.Warnings, 1)
 	assert.Equal(t, "spec.workflow.workflowConcurrencyLimits[0].dispatchMode", c.Warnings[0].Field)
 
-	_, err = LoadConfiguration(configFile(t, "  workflow: {activityDispatchMode: pul, activityConcurrencyLimits: [{name: a, dispatchMode: push}]}\n"))
+	_, err = LoadConfiguration(nil, configFile(t, "  workflow: {activityDispatchMode: pul, activityConcurrencyLimits: [{name: a, dispatchMode: push}]}\n"))
 	require.ErrorContains(t, err, `spec.workflow.activityDispatchMode: "pul" is not one of pull, hashed`)
 	require.ErrorContains(t, err, `spec.workflow.activityConcurrencyLimits[0].dispatchMode: "push" is not one of pull, hashed`)
 }
 
 func TestActivityTimeouts(t *testing.T) {
-	c, err := LoadConfiguration(configFile(t, `  workflow:
+	c, err := LoadConfiguration(nil, configFile(t, `  workflow:
     activityTimeout: -5m
     activityTimeouts:
     - {name: charge, timeout: 30s}
@@ -92,13 +92,13 @@ func TestActivityTimeouts(t *testing.T) {
 		"activityTimeouts[4].timeout": 13, "activityTimeouts[5].name": 14,
 	}, lines)
 
-	_, err = LoadConfiguration(configFile(t, "  workflow:\n    activityTimeout: 30\n    activityTimeouts: [{name: a, timeout: soon}]\n"))
+	_, err = LoadConfiguration(nil, configFile(t, "  workflow:\n    activityTimeout: 30\n    activityTimeouts: [{name: a, timeout: soon}]\n"))
 	require.ErrorContains(t, err, `:7: spec.workflow.activityTimeout: "30" is not a duration`)
 	require.ErrorContains(t, err, `:8: spec.workflow.activityTimeouts[0].timeout: "soon" is not a duration`)
 }
 
 func TestIncompleteLifecycleEventsAreRefused(t *testing.T) {
-	_, err := LoadConfiguration(configFile(t, "  workflow: {lifecycleEvents: {topic: a, types: [Failed, complete], workflows: ['']}}\n"))
+	_, err := LoadConfiguration(nil, configFile(t, "  workflow: {lifecycleEvents: {topic: a, types: [Failed, complete], workflows: ['']}}\n"))
 	require.ErrorContains(t, err, "spec.workflow.lifecycleEvents.pubsubname: missing")
 	require.ErrorContains(t, err, `spec.workflow.lifecycleEvents.types[1]: "complete" is not one of started, completed`)
 	require.ErrorContains(t, err, "spec.workflow.lifecycleEvents.workflows[0]: missing")
@@ -106,7 +106,7 @@ func TestIncompleteLifecycleEventsAreRefused(t *testing.T) {
 }
 
 func TestRatesAndLimitsForEachKey(t *testing.T) {
-	c, err := LoadConfiguration(configFile(t, `  workflow:
+	c, err := LoadConfiguration(nil, configFile(t, `  workflow:
     activityConcurrencyLimits:
     - {name: embed, rate: 600/1m}
     - {name: mail, perKey: {maxConcurrent: 5, rate: 1/s}, dispatchMode: hashed}
@@ -129,12 +129,12 @@ func TestRatesAndLimitsForEachKey(t *testing.T) {
 		"workflowConcurrencyLimits[0].rate", "workflowConcurrencyLimits[0].perKey",
 	}, fields)
 
-	_, err = LoadConfiguration(configFile(t, "  workflow: {activityConcurrencyLimits: [{name: a, perKey: {rate: 600}}]}\n"))
+	_, err = LoadConfiguration(nil, configFile(t, "  workflow: {activityConcurrencyLimits: [{name: a, perKey: {rate: 600}}]}\n"))
 	require.ErrorContains(t, err, `activityConcurrencyLimits[0].perKey.rate: "600" is not a rate: write a number and a period`)
 }
 
 func TestMistakesInRetriesAndFailureRulesAreRefused(t *testing.T) {
-	_, err := LoadConfiguration(configFile(t, `  workflow:
+	_, err := LoadConfiguration(nil, configFile(t, `  workflow:
     activityRetries:
     - {maxAttempts: -1, maxInterval: 100ms}
     - {maxAttempts: 0, interval: -1s}
@@ -172,7 +172,7 @@ func TestADoubtfulEntryAllowsNoRetries(t *testing.T) {
 		"{name: 'charge ', maxAttempts: 1}" + general:            {1, 1},
 		"{name: charge, maxAttempts: 1, name: refund}" + general: {1, 1},
 	} {
-		c, err := LoadConfiguration(configFile(t, "  workflow: {activityRetries: ["+entries+", {name: send mail, maxAttempts: 3, x-note: a}]}\n"))
+		c, err := LoadConfiguration(nil, configFile(t, "  workflow: {activityRetries: ["+entries+", {name: send mail, maxAttempts: 3, x-note: a}]}\n"))
 		require.NoError(t, err, entries)
 		for i, attempts := range append(want, 3) {
 			assert.Equal(t, &attempts, c.Spec.Workflow.ActivityRetries[i].MaxAttempts, "%s: entry %d", entries, i)
@@ -181,14 +181,14 @@ func TestADoubtfulEntryAllowsNoRetries(t *testing.T) {
 		assert.Regexp(t, `^[^(]+\(until this is fixed, the entry retries nothing[^(]*$`, c.Warnings[0].Message)
 		assert.NotEmpty(t, c.Warnings[0].Meant, "dapr lint fails on %s", entries)
 	}
-	_, err := LoadConfiguration(configFile(t, "  workflow: {activityRetries: [{name: [charge, refund]}]}\n"))
+	_, err := LoadConfiguration(nil, configFile(t, "  workflow: {activityRetries: [{name: [charge, refund]}]}\n"))
 	require.ErrorContains(t, err, "name: must be a string, not a list")
 }
 
 func TestRemovingQuotesIsSuggestedOnlyIfItGivesAList(t *testing.T) {
-	_, err := LoadConfiguration(configFile(t, "  workflow: {readsAllEvents: '[a]'}\n"))
+	_, err := LoadConfiguration(nil, configFile(t, "  workflow: {readsAllEvents: '[a]'}\n"))
 	require.ErrorContains(t, err, "must be a list, not a string; remove the quotes")
-	_, err = LoadConfiguration(configFile(t, "  workflow: {readsAllEvents: 'a'}\n"))
+	_, err = LoadConfiguration(nil, configFile(t, "  workflow: {readsAllEvents: 'a'}\n"))
 	require.ErrorContains(t, err, "must be a list, not a string")
 	require.NotContains(t, err.Error(), "quotes")
 }

@@ -62,7 +62,7 @@ func TestMistakesThatDropAProtectionAreErrors(t *testing.T) {
 
 func TestWarningsOfConfigurations(t *testing.T) {
 	first, second := configFile(t, "  tracing: {enabled: true, samplingRate: 1}\n"), configFile(t, "  x-note: a\nscopes: [a]\n")
-	c, err := LoadConfiguration(first, second)
+	c, err := LoadConfiguration(nil, first, second)
 	require.NoError(t, err)
 	require.Equal(t, "1", c.Spec.Tracing.SamplingRate)
 	require.Equal(t, []string{

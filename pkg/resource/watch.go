@@ -26,7 +26,7 @@ type Disk struct {
 // Load reads all files. It returns an error if the Configuration has a mistake or a
 // directory is missing.
 func (d Disk) Load(context.Context) (Loaded, error) {
-	config, configErr := LoadConfigurationWith(d.LookupEnv, d.Configurations...)
+	config, configErr := LoadConfiguration(d.LookupEnv, d.Configurations...)
 	loaded, err := readDirs(d.Folders, d.Filter)
 	loaded.Configuration = config
 	loaded.Warnings = append(loaded.Warnings, CheckSubfolders(d.Folders, d.Filter.accepts)...)

@@ -25,9 +25,10 @@ import (
 
 // Main runs the program until a signal or an error. It prints the error that it
 // returns, except an *OtherProgram. ExitCode converts the error to an exit code.
-func Main(ctx context.Context, args []string, env LookupEnv, stdout, stderr io.Writer) error {
+// It reads stdin only with valuecheck.Flag.
+func Main(ctx context.Context, args []string, env LookupEnv, stdin io.Reader, stdout, stderr io.Writer) error {
 	if slices.Equal(args, []string{valuecheck.Flag}) {
-		return printError(stderr, ServeDryOpen(ctx, os.Stdin, stdout, checkDocument)) //nolint:forbidigo // the signature of Main is released
+		return printError(stderr, ServeDryOpen(ctx, stdin, stdout, checkDocument))
 	}
 	o, err := ParseOptions(args, env)
 	var help *helpRequest

@@ -413,7 +413,7 @@ func TestInStrictModeAnUnknownTypeEndsTheStart(t *testing.T) {
 	var out bytes.Buffer
 	err := Main(t.Context(), []string{
 		"--app-id", "a", "--resources-path", dir, "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-port", "0", "--strict-components",
-	}, env("HOME", t.TempDir()), &out, io.Discard)
+	}, env("HOME", t.TempDir()), nil, &out, io.Discard)
 	require.ErrorContains(t, err, "b.yaml:7: component statestore: no driver for type state.in-memroy; did you mean state.in-memory?")
 	require.Equal(t, 1, ExitCode(err))
 	require.Contains(t, out.String(), "level=fatal")

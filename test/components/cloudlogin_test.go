@@ -31,7 +31,7 @@ func init() {
 	var err error
 	switch os.Getenv(programVariable) {
 	case "daprd":
-		err = sidecar.Main(context.Background(), os.Args[1:], os.LookupEnv, os.Stdout, os.Stderr)
+		err = sidecar.Main(context.Background(), os.Args[1:], os.LookupEnv, os.Stdin, os.Stdout, os.Stderr)
 	case "sentry":
 		err = sentry.Main(context.Background(), os.Args[1:], os.LookupEnv, os.Stdout, os.Stderr)
 	default:

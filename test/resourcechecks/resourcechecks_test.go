@@ -210,7 +210,7 @@ func (s sample) write(t *testing.T) project {
 
 func (p project) lint(t *testing.T) string {
 	t.Helper()
-	result, err := lint.Check([]string{p.dir}, "")
+	result, err := lint.Check(nil, []string{p.dir}, "")
 	require.NoError(t, err)
 	var b strings.Builder
 	for _, mistake := range result.Mistakes {
@@ -229,7 +229,7 @@ func (p project) runUntil(t *testing.T, pattern string) string {
 		defer close(ended)
 		_ = sidecar.Main(ctx, append([]string{ // the log has the error
 			"--app-id", "shop", "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--enable-metrics=false", "--dapr-listen-addresses", "127.0.0.1",
-		}, p.flags...), func(name string) (string, bool) { return env[name], env[name] != "" }, log, log)
+		}, p.flags...), func(name string) (string, bool) { return env[name], env[name] != "" }, nil, log, log)
 	}()
 	defer func() {
 		cancel()

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/unmatched"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/history/workersdk"
@@ -115,7 +116,7 @@ func (b *Block) tryRetry(ctx context.Context, facts *explain.Facts, summary reco
 	if facts.NoWorker || b.usable(ownerOptional) != nil {
 		return
 	}
-	dryRun, err := b.engine.CheckRetry(ctx, facts.ID)
+	dryRun, err := b.engine.Retry(ctx, facts.ID, retry.Request{DryRun: true, Brief: true})
 	if status.Code(err) == codes.FailedPrecondition {
 		facts.RetryUnknown = status.Convert(err).Message()
 	}

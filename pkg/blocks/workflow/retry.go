@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
@@ -28,9 +29,9 @@ func (b *Block) serveRetry(ctx context.Context, w http.ResponseWriter, id string
 	var done workflowapi.Retried
 	err := b.on(ctx, id, "", services, func(ctx context.Context) (err error) {
 		if in.GiveUp {
-			done, err = b.engine.Retry(ctx, id, true)
+			done, err = b.engine.GiveUp(ctx, id)
 		} else {
-			done, err = b.engine.Reopen(ctx, id, in)
+			done, err = b.engine.Retry(ctx, id, retry.Request{DryRun: in.DryRun, Force: in.Force || in.Alone, Alone: in.Alone, Start: in.Start})
 		}
 		return err
 	})

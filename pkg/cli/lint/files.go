@@ -184,13 +184,13 @@ func (c *checker) readConfiguration(f *file, env []string) {
 		return
 	}
 	f.env = slices.Concat(env, f.env)
-	text, _ := c.text(f) // LoadConfigurationWith reports the error
+	text, _ := c.text(f) // LoadConfiguration reports the error
 	if found, _ := resource.Parse(f.path, text); len(resource.Select[*resource.Configuration](found)) > 0 {
 		return // readResources reads it, with the other resources of the file
 	}
 	f.done = true
 	c.result.Files++
-	config, err := resource.LoadConfigurationWith(resource.EnvIn(c.env, f.env), f.path)
+	config, err := resource.LoadConfiguration(resource.EnvIn(c.env, f.env), f.path)
 	if c.add(f.path, err); config != nil {
 		c.resources = append(c.resources, config)
 	}

@@ -55,7 +55,7 @@ func TestLinkedSubfolder(t *testing.T) {
 			t.Skip("no symbolic links here:", err)
 		}
 	}
-	result, err := lint.Check([]string{"all"}, "")
+	result, err := lint.Check(nil, []string{"all"}, "")
 	require.NoError(t, err)
 	require.Equal(t, 1, result.Files)
 	require.Len(t, result.Mistakes, 1)

@@ -29,19 +29,15 @@ type Result struct {
 	Mistakes []*resource.Error
 }
 
-// Check reads files, and directories with their subdirectories. In directories, it ignores files that are
-// neither resource files nor run files. It also reads the resources and the Configurations that run
-// files refer to. home is the directory that "~/" means. The error says that a path cannot
-// be read.
-func Check(paths []string, home string) (*Result, error) { return CheckWith(nil, paths, home) }
-
-// CheckWith is Check for sidecars whose environment has these entries, NAME=VALUE, and those of their run files. It
-// inserts them into Configurations.
-func CheckWith(env, paths []string, home string) (*Result, error) {
+// Check reads files, and directories with their subdirectories. In directories, it ignores files that are neither
+// resource files nor run files. It also reads the resources and the Configurations that run files refer to. env has the
+// environment of the sidecars as NAME=VALUE, which Check inserts into Configurations with that of their run files. home
+// is the directory that "~/" means. The error says that a path cannot be read.
+func Check(env, paths []string, home string) (*Result, error) {
 	return checkAll(env, paths, home, false)
 }
 
-// CheckForCluster is CheckWith for resources that are all meant for Kubernetes. Otherwise, only the manifests around a
+// CheckForCluster is Check for resources that are all meant for Kubernetes. Otherwise, only the manifests around a
 // resource show that.
 func CheckForCluster(env, paths []string, home string) (*Result, error) {
 	return checkAll(env, paths, home, true)

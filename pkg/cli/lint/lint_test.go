@@ -24,7 +24,7 @@ func check(t *testing.T, files map[string]string) string {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
-	result, err := lint.Check([]string{"."}, "")
+	result, err := lint.Check(nil, []string{"."}, "")
 	require.NoError(t, err)
 	var b strings.Builder
 	for _, m := range result.Mistakes {
@@ -71,7 +71,7 @@ func TestMisplacedScopes(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), "c.yaml")
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-		result, err := lint.Check([]string{file}, "")
+		result, err := lint.Check(nil, []string{file}, "")
 		require.NoError(t, err)
 		require.Len(t, result.Mistakes, 1, text)
 		require.Equal(t, meant, result.Mistakes[0].Meant, text)
@@ -161,14 +161,14 @@ func TestUnreadableFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.Symlink("nothing", "a.yaml"))
 	require.NoError(t, os.WriteFile("b.yaml", []byte(component("s", "state.redys", "[]", "")), 0o600))
-	result, err := lint.Check([]string{"."}, "")
+	result, err := lint.Check(nil, []string{"."}, "")
 	require.NoError(t, err)
 	require.Len(t, result.Mistakes, 2)
 	require.Equal(t, "a.yaml: cannot be read: no such file or directory", result.Mistakes[0].Error())
 }
 
 func TestPathDoesNotExist(t *testing.T) {
-	_, err := lint.Check([]string{"nothing"}, "")
+	_, err := lint.Check(nil, []string{"nothing"}, "")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
@@ -179,7 +179,7 @@ func TestAConfigurationGetsTheVariablesOfItsSidecar(t *testing.T) {
 			"config.yaml": header + spec,
 			"dapr.yaml":   "version: 1\napps:\n- {appID: shop, appDirPath: ., configFilePath: config.yaml, command: [x], env: {RATE: '0.5'}}\n",
 		}), "METRICS is not set")
-		result, err := lint.CheckWith([]string{"RATE=never", "METRICS=false"}, []string{"."}, "")
+		result, err := lint.Check([]string{"RATE=never", "METRICS=false"}, []string{"."}, "")
 		require.NoError(t, err)
 		require.Empty(t, result.Mistakes)
 	}

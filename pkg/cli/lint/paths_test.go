@@ -88,7 +88,7 @@ func TestPathsInTheHomeDirectory(t *testing.T) {
 		"b.yaml": component("b", "state.redis", "[{name: redisHost, secretKeyRef: {name: host}}]", "auth: {secretStore: a}\n"),
 		"c.yaml": component("c", "crypto.dapr.localstorage", "[{name: path, value: ~/keys}]", ""),
 	})
-	result, err := lint.Check([]string{"."}, home)
+	result, err := lint.Check(nil, []string{"."}, home)
 	require.NoError(t, err)
 	require.Len(t, result.Mistakes, 2)
 	require.Equal(t, `the secret store a has no secret "host"`, result.Mistakes[0].Message)

@@ -21,7 +21,7 @@ func checkValues(t *testing.T, spec string, scripts map[string]string) (*lint.Re
 	file, empty := filepath.Join(t.TempDir(), "c.yaml"), t.TempDir()
 	require.NoError(t, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\nspec: "+spec), 0o600))
 	t.Setenv("TMPDIR", empty)
-	result, err := lint.Check([]string{file}, "")
+	result, err := lint.Check(nil, []string{file}, "")
 	require.NoError(t, err)
 	for name, script := range scripts {
 		scripts[name] = "#!/bin/sh\n" + script

@@ -57,7 +57,7 @@ func lintProject(ctx context.Context, c *call, in lintInput) (response, error) {
 		return response{}, usage("path must be an existing directory or YAML file within %s", c.Folder)
 	}
 	// It gets no environment, whose values a message about a Configuration would quote.
-	result, err := lint.Check([]string{filepath.Join(c.Folder, path)}, c.Home)
+	result, err := lint.Check(nil, []string{filepath.Join(c.Folder, path)}, c.Home)
 	if err != nil {
 		return response{}, err
 	}

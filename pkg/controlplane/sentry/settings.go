@@ -28,7 +28,7 @@ type settingsSource func(ctx context.Context) (settings, error)
 // settingsFromFile reads a file. The default file may be missing.
 func settingsFromFile(path string, given bool) settingsSource {
 	return func(context.Context) (settings, error) {
-		c, err := resource.LoadConfiguration(path)
+		c, err := resource.LoadConfiguration(nil, path)
 		if errors.Is(err, fs.ErrNotExist) && !given {
 			c, err = resource.NewConfiguration(), nil
 		}

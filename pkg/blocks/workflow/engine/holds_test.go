@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/recovery"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
@@ -124,7 +125,7 @@ func TestARetryStartsAPausedLoserOfARaceThatFixedCodeWaitsFor(t *testing.T) {
 			require.Equal(t, "RUNNING", env.status("i", time.Minute))
 			isFixed.Store(true)
 			arm(env)
-			_, err := env.engine().Reopen(t.Context(), "i", workflowapi.ActionRequest{})
+			_, err := env.engine().Retry(t.Context(), "i", retry.Request{})
 			require.NoError(t, err)
 			assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
 		})
@@ -195,7 +196,7 @@ func (env *environment) listed(list record.DueList) (all []record.Summary) {
 }
 
 func (env *environment) startHeld(id, activity string) workflowapi.Retried {
-	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{Start: activity})
+	done, err := env.engine().Retry(env.t.Context(), id, retry.Request{Start: activity})
 	require.NoError(env.t, err)
 	return done
 }
@@ -236,8 +237,8 @@ func TestOnlyItsNameStartsAnActivityWhoseWaitNoReplayShows(t *testing.T) {
 		env.retry("i")
 		require.Equal(t, "RUNNING", env.status("i", 24*time.Hour))
 		assert.Contains(t, env.retry("i").Message, `the held activity "charge"; only if the workflow needs its result`)
-		for _, req := range []workflowapi.ActionRequest{{Force: true}, {Alone: true}, {Start: "invoice"}} {
-			done, err := env.engine().Reopen(t.Context(), "i", req)
+		for _, req := range []retry.Request{{Force: true}, {Force: true, Alone: true}, {Start: "invoice"}} {
+			done, err := env.engine().Retry(t.Context(), "i", req)
 			require.NoError(t, err)
 			assert.Equal(t, workflowapi.RefusedNothing, done.Refused, req)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -47,7 +48,7 @@ func TestARetryGetsEachLateEventOnce(t *testing.T) {
 			require.NoError(t, env.suspend("i"))
 			env.assertStillFailed(before)
 			insist(t, func() error {
-				_, err := env.engine().Reopen(t.Context(), "i", workflowapi.ActionRequest{})
+				_, err := env.engine().Retry(t.Context(), "i", retry.Request{})
 				return err
 			})
 			require.Equal(t, "COMPLETED", env.status("i", time.Minute))
@@ -173,7 +174,7 @@ func TestOnlyARequestThatSaysSoGivesUp(t *testing.T) {
 			}
 			return deliver(ctx)
 		}
-		_, err := env.engine().Retry(t.Context(), "i", true)
+		_, err := env.engine().GiveUp(t.Context(), "i")
 		assert.Equal(t, codes.Unimplemented, status.Code(err))
 		assert.Equal(t, "STALLED", env.status("i", time.Minute))
 	})

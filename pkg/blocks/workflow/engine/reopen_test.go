@@ -17,7 +17,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/actor/host"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/failures"
 	"github.com/hyperdapr/dapr/pkg/blocks/workflow/lanes"
+	"github.com/hyperdapr/dapr/pkg/blocks/workflow/retry"
 	"github.com/hyperdapr/dapr/pkg/history/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -127,9 +129,9 @@ func (env *environment) afterOutage(workflow, onFailure string) {
 
 // retry also checks that a dry run predicts the outcome.
 func (env *environment) retry(id string) workflowapi.Retried {
-	planned, err := env.engine().CheckRetry(env.t.Context(), id)
+	planned, err := env.engine().Retry(env.t.Context(), id, retry.Request{DryRun: true, Brief: true})
 	require.NoError(env.t, err)
-	done, err := env.engine().Reopen(env.t.Context(), id, workflowapi.ActionRequest{})
+	done, err := env.engine().Retry(env.t.Context(), id, retry.Request{})
 	require.NoError(env.t, err)
 	planned.Status = done.Status
 	assert.Equal(env.t, planned, done)
@@ -265,7 +267,7 @@ func TestConcurrentRetriesRunEachStepOnce(t *testing.T) {
 		var all sync.WaitGroup
 		for id := range strings.FieldsSeq("i i i1 i11 i12 i12") {
 			all.Go(func() {
-				done, err := env.engine().Reopen(t.Context(), id, workflowapi.ActionRequest{})
+				done, err := env.engine().Retry(t.Context(), id, retry.Request{})
 				assert.NoError(t, err)
 				assert.Contains(t, []string{"", workflowapi.RefusedNothing}, done.Refused, done.Message)
 			})
@@ -281,10 +283,10 @@ func TestTheRetryOfAFamilySurvivesEveryFault(t *testing.T) {
 		withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
 			env.afterOutage("root", "fail")
 			arm(env)
-			_, _ = env.engine().Retry(t.Context(), "i", false)
+			_, _ = env.tryRetry("i")
 			time.Sleep(time.Second)                                        // The fault must not meet the read.
 			if len(workflowhistory.Reopenings(env.history("i")...)) == 0 { // The root's commit alone must be enough.
-				_, _ = env.engine().Retry(t.Context(), "i", false)
+				_, _ = env.tryRetry("i")
 			}
 			env.assertFamilyCompletes()
 		})
@@ -337,10 +339,10 @@ func TestRelativesRefuseARetry(t *testing.T) {
 			assert.Equal(t, c.needsForce, refusal.NeedsForce, c)
 			assert.Equal(t, c.needsForce, strings.Contains(refusal.Message, "--force"), c)
 			assert.Equal(t, operations, env.operations.Load())
-			inBulk, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Force: true, DryRun: true})
+			inBulk, err := env.engine().Retry(t.Context(), c.id, retry.Request{Force: true, DryRun: true})
 			require.NoError(t, err)
 			assert.Equal(t, c.onFailure == "stall", inBulk.Refused == "", "Force continues no failed child: %v", c)
-			forced, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Alone: true})
+			forced, err := env.engine().Retry(t.Context(), c.id, retry.Request{Force: true, Alone: true})
 			require.NoError(t, err)
 			require.Equal(t, c.goesAlone, forced.Refused == "", c)
 			if c.goesAlone {
@@ -389,7 +391,7 @@ func TestAChildThatIsPurgedDuringARetryDoesNotStartAgain(t *testing.T) {
 			return deliver(ctx)
 		}
 		env.afterOutage("pair", "fail")
-		_, err := env.engine().Retry(t.Context(), "i", false)
+		_, err := env.tryRetry("i")
 		require.NoError(t, err)
 		assert.Equal(t, "FAILED", env.status("i", time.Minute))
 		assert.Contains(t, env.get("i").GetFailureDetails().GetErrorMessage(), "i1 cannot be retried, because it has been purged")
@@ -481,10 +483,19 @@ func TestOnlyTheCheckOfARetryHasABudgetOfReplays(t *testing.T) {
 	withSDK(t, goSDK, map[string]task.Workflow{"w": w}, func(t *testing.T, env *environment) {
 		env.afterOutage("w", "fail")
 		require.Equal(t, "FAILED", env.status("i", time.Hour))
-		_, err := env.engine().CheckRetry(t.Context(), "i")
+		_, err := env.engine().Retry(t.Context(), "i", retry.Request{DryRun: true, Brief: true})
 		require.ErrorContains(t, err, "more than 50 replays")
 		assert.Equal(t, codes.FailedPrecondition, status.Code(err))
-		_, err = env.engine().Retry(t.Context(), "i", false)
+		_, err = env.tryRetry("i")
 		require.NoError(t, err)
 	})
+}
+
+// tryRetry retries an instance, and returns a refusal as an error with its code.
+func (env *environment) tryRetry(id string) (workflowapi.Retried, error) {
+	done, err := env.engine().Retry(env.t.Context(), id, retry.Request{})
+	if done.Refused != "" {
+		err = status.Error(failures.RefusalCode(done.Refused), done.Message)
+	}
+	return done, err
 }

@@ -49,7 +49,7 @@ func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowF
 	events, now := raised.ForRerun(source.History), e.opts.Clock.Now()
 	asksForStart := req.GetEventID() == 0 && !req.GetOverwriteInput()
 	if asksForStart && hasOnlyEvents(source.History) {
-		history, inbox, err = retry.RerunFromFailure(events, source.ID, id, false, now)
+		history, inbox, err = retry.RerunFailed{ID: source.ID, History: events}.Rerun(id, false, now)
 		inbox = slices.DeleteFunc(inbox, func(e *event) bool { return e.GetEventRaised() != nil })
 	} else {
 		history, err = retry.RerunHistory(events, req, id, now)

@@ -94,7 +94,7 @@ func (env *environment) checkRerunIsRemembered(t *testing.T, id string) {
 	assert.Equal(t, []any{id, true}, []any{again, existed})
 	_, _, err = env.engine().RerunFromFailure(t.Context(), "i", "another", false)
 	assert.ErrorContains(t, err, "already rerun as "+id)
-	_, err = env.engine().Retry(t.Context(), "i", false)
+	_, err = env.tryRetry("i")
 	assert.ErrorContains(t, err, id)
 	assert.Equal(t, "FAILED", env.status("i", time.Minute))
 	assert.Equal(t, charges, env.runsOf("charge"))
@@ -120,7 +120,7 @@ func TestARetryAndARerunAtOnceChargeOnce(t *testing.T) {
 		withSDK(t, sdks["Go"], following("a charge"), func(t *testing.T, env *environment) {
 			env.failOnce(t)
 			var both sync.WaitGroup
-			both.Go(func() { env.engine().Retry(t.Context(), "i", false) })
+			both.Go(func() { env.tryRetry("i") })
 			both.Go(func() { env.engine().RerunFromFailure(t.Context(), "i", "", false) })
 			both.Wait()
 			time.Sleep(time.Minute)

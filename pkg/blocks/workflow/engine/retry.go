@@ -56,32 +56,15 @@ var errRetryNeedsWorker = refuse(codes.OutOfRange, "%v", ErrNoWorker)
 // replayTimeout limits one replay for a retry, during which the instance serves no other request.
 const replayTimeout = 30 * time.Second
 
-// Retry does what workflowapi.Retry describes. The error of a refusal has the code Aborted if the workflow's code still
-// fails, and otherwise FailedPrecondition.
-func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (workflowapi.Retried, error) {
-	if giveUp {
-		res, err := e.callRetry(ctx, address{id: id}, methodGiveUp, wrapperspb.Bool(true))
-		return res.Retried, err
-	}
-	done, err := e.Reopen(ctx, id, workflowapi.ActionRequest{})
-	if done.Refused != "" {
-		err = refuse(failures.RefusalCode(done.Refused), "%s", done.Message)
-	}
-	return done, err
+// GiveUp lets an instance fail that an uncaught error has stalled, as workflowapi.ActionRequest.GiveUp describes.
+func (e *Engine) GiveUp(ctx context.Context, id string) (workflowapi.Retried, error) {
+	res, err := e.callRetry(ctx, address{id: id}, methodGiveUp, wrapperspb.Bool(true))
+	return res.Retried, err
 }
 
-// CheckRetry returns what Retry would do, or why it would refuse the instance. The error has the code FailedPrecondition
-// if that cannot be told at the moment, or only with many replays.
-func (e *Engine) CheckRetry(ctx context.Context, id string) (workflowapi.Retried, error) {
-	return e.requestRetry(ctx, id, retry.Request{DryRun: true, Brief: true})
-}
-
-// Reopen is Retry with the arguments of a request. A refusal is part of its result, and no error.
-func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRequest) (workflowapi.Retried, error) {
-	return e.requestRetry(ctx, id, retry.Request{DryRun: req.DryRun, Force: req.Force || req.Alone, Alone: req.Alone, Start: req.Start})
-}
-
-func (e *Engine) requestRetry(ctx context.Context, id string, req retry.Request) (workflowapi.Retried, error) {
+// Retry does what workflowapi.Retry describes. A refusal is part of its result, and no error. The error of a brief dry
+// run has the code FailedPrecondition if the result cannot be told at the moment, or only with many replays.
+func (e *Engine) Retry(ctx context.Context, id string, req retry.Request) (workflowapi.Retried, error) {
 	res, err := retryOwner{e: e}.Call(ctx, "", id, req)
 	if res.Refused == workflowapi.RefusedParent && !req.Alone {
 		// The child's own children may refuse too, so only a dry run can promise that.

@@ -105,9 +105,9 @@ func TestAttemptsAndRetriesSurviveEveryFault(t *testing.T) {
 			assert.Contains(t, []int{3, 4}, env.runsOf("charge"), "a kill repeats at most one attempt")
 
 			env.outage.end()
-			if _, err := env.engine().Retry(t.Context(), "i", false); err != nil {
+			if _, err := env.tryRetry("i"); err != nil {
 				require.NotEqual(t, codes.FailedPrecondition, status.Code(err))
-				_, _ = env.engine().Retry(t.Context(), "i", false) // The first call may have had its effect.
+				_, _ = env.tryRetry("i") // The first call may have had its effect.
 			}
 			assert.Equal(t, "COMPLETED", env.status("i", 3*time.Minute))
 			assert.Empty(t, env.taskFailures("i"))
@@ -122,7 +122,7 @@ func TestARepeatedFailureUsesNoAttempt(t *testing.T) {
 		// The first failure arrives again after a minute, and its delivery lasts beyond the start of the second attempt.
 		env.losesNextResponse.Store(true)
 		time.Sleep(time.Second)
-		_, err := env.engine().Retry(t.Context(), "i", false)
+		_, err := env.tryRetry("i")
 		require.NoError(t, err)
 		time.Sleep(time.Second)
 		assert.Equal(t, 2, env.runsOf("charge"))
@@ -200,7 +200,7 @@ func TestARetryContinuesAChildWhoseParentWaits(t *testing.T) {
 		require.NoError(t, env.raise("i", "go", `"1"`))
 		assert.Equal(t, turns, env.turns.Load())
 
-		done, err := env.engine().Retry(t.Context(), "i", false)
+		done, err := env.tryRetry("i")
 		require.NoError(t, err)
 		assert.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}}, done)
 		assert.Equal(t, "RUNNING", env.status("i", time.Minute), "a retry grants all attempts again")
@@ -216,7 +216,7 @@ func TestFixedCodeContinuesAStalledInstance(t *testing.T) {
 			env.outage.begin(1, "stall")
 			require.NoError(t, env.create("w", "i"))
 			require.Equal(t, "STALLED", env.status("i", time.Minute))
-			_, err := env.engine().Retry(t.Context(), "i", false)
+			_, err := env.tryRetry("i")
 			require.Equal(t, codes.Aborted, status.Code(err))
 			if bad == nil {
 				require.ErrorContains(t, err, "its code still fails with")
@@ -242,7 +242,7 @@ func TestAStalledChildIsNotAdvisedToBeRerun(t *testing.T) {
 		env.outage.begin(1, "stall")
 		require.NoError(t, env.create("parent", "p"))
 		require.Equal(t, "STALLED", env.status("i", time.Minute))
-		_, err := env.engine().Retry(t.Context(), "i", false)
+		_, err := env.tryRetry("i")
 		require.ErrorContains(t, err, "which may be a compensation")
 		assert.NotContains(t, err.Error(), "--from-failure")
 	})
@@ -256,10 +256,10 @@ func TestACommittedFailureCanOnlyBeGivenUp(t *testing.T) {
 		env.outage.begin(1, "stall")
 		require.NoError(t, env.create("w", "i"))
 		require.Equal(t, "STALLED", env.status("i", time.Minute))
-		_, err := env.engine().Retry(t.Context(), "i", false)
+		_, err := env.tryRetry("i")
 		assert.Regexp(t, `it has begun the activity "compensate" after the activity "charge" failed`, err)
 
-		done, err := env.engine().Retry(t.Context(), "i", true)
+		done, err := env.engine().GiveUp(t.Context(), "i")
 		require.NoError(t, err)
 		assert.Equal(t, "FAILED", done.Status)
 		assert.Contains(t, env.get("i").GetFailureDetails().GetErrorMessage(), "the bank is down")

@@ -53,7 +53,7 @@ func TestAStalledInstanceStartsNoActivity(t *testing.T) {
 				assert.True(t, attempts[0].Paused())
 
 				if c.givesUp {
-					_, err := env.engine().Retry(t.Context(), "i", true)
+					_, err := env.engine().GiveUp(t.Context(), "i")
 					require.NoError(t, err)
 					assert.Equal(t, "FAILED", env.status("i", time.Minute))
 					assert.Equal(t, []int{1, 0}, runs())

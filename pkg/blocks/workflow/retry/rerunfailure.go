@@ -29,11 +29,6 @@ type RerunFailed struct {
 	ChildHistory func(created *protos.HistoryEvent) ([]*protos.HistoryEvent, error)
 }
 
-// RerunFromFailure is RerunFailed.Rerun for a caller that has only the history.
-func RerunFromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
-	return RerunFailed{ID: sourceID, History: source}.Rerun(newID, force, now)
-}
-
 // Rerun returns the history and the inbox of a new instance that goes on from where this one has failed. They share no
 // memory with the source, and their results have no attestations. The caller starts the open steps that have no result
 // in the inbox. The errors of Replay and ChildHistory are returned unchanged.

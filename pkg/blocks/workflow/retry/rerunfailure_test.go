@@ -67,7 +67,7 @@ func TestFromFailure(t *testing.T) {
 		"a fan-out that exhausts a policy": {"| start call:0:a call:1:b | fail:0:down pause:2 | fire:2 call:3:a", "| fail:3:down | fail:1:down pause:4 | fire:4 call:5:b | fail:5:down end:down", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			history, inbox, err := retry.RerunFromFailure(parseHistory(t, c.kept+" "+c.rest), "old", "new", name == "a compensation", historytest.Minute(100))
+			history, inbox, err := retry.RerunFailed{ID: "old", History: parseHistory(t, c.kept+" "+c.rest)}.Rerun("new", name == "a compensation", historytest.Minute(100))
 			require.NoError(t, err)
 			assert.Equal(t, withoutIdentity(parseHistory(t, c.kept)), withoutIdentity(history))
 			assert.Equal(t, withoutIdentity(parseHistory(t, c.inbox)), withoutIdentity(inbox))
@@ -85,7 +85,7 @@ func TestFromFailureNamesWhatWouldHelp(t *testing.T) {
 		"| start send:0 call:1:a | fail:1:down end:down":               `send the event "credit" again`,
 		"| start child:0 | child-fails:0 end:down":                     `repeat all steps of the child workflow "order"`,
 	} {
-		_, _, err := retry.RerunFromFailure(parseHistory(t, history), "old", "new", false, historytest.Minute(0))
+		_, _, err := retry.RerunFailed{ID: "old", History: parseHistory(t, history)}.Rerun("new", false, historytest.Minute(0))
 		assert.ErrorContains(t, err, want)
 	}
 }

@@ -27,7 +27,7 @@ func (c cluster) Reach(ctx context.Context) error {
 }
 
 func (c cluster) Restart(ctx context.Context, id string) error {
-	return c.Cluster.RestartApp(ctx, c.Namespace, id, time.Now())
+	return c.Cluster.RestartApp(ctx, c.Namespace, id, time.Now(), nil)
 }
 
 func (cluster) Stop(context.Context, string) error { return ErrStopInCluster }

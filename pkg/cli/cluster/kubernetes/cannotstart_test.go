@@ -72,5 +72,5 @@ func TestRestartEndsForANewPodWithoutItsImage(t *testing.T) {
 		return pod
 	}
 	c := &Client{Clientset: fake.NewClientset(deployment("a", 1, 0), stuck("earlier", ""), stuck("new", now.UTC().Format(time.RFC3339Nano)))}
-	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "shop", now), "pod new: the image example.com/dapr:1 cannot be pulled: "+denied)
+	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "shop", now, nil), "pod new: the image example.com/dapr:1 cannot be pulled: "+denied)
 }

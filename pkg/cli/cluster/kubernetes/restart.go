@@ -16,13 +16,9 @@ const restartedAt = "kubectl.kubernetes.io/restartedAt"
 
 // RestartApp replaces the pods of an app as "kubectl rollout restart" does, and waits until the new ones are ready.
 // The pods must belong to Deployments or StatefulSets. When ctx times out, the error wraps a *NotReadyError.
-// It fails at once if a new pod will not get its image.
-func (c *Client) RestartApp(ctx context.Context, namespace, id string, now time.Time) error {
-	return c.RestartAppReporting(ctx, namespace, id, now, nil)
-}
-
-// RestartAppReporting is RestartApp, and also passes to report, which may be nil, what else keeps a new pod from starting.
-func (c *Client) RestartAppReporting(ctx context.Context, namespace, id string, now time.Time, report func(Problem)) error {
+// It fails at once if a new pod will not get its image, and passes to report, which may be nil, what else keeps a new pod
+// from starting.
+func (c *Client) RestartApp(ctx context.Context, namespace, id string, now time.Time, report func(Problem)) error {
 	owners, err := c.ownersOf(ctx, namespace, id)
 	if err != nil {
 		return err

@@ -29,12 +29,12 @@ func TestRestartApp(t *testing.T) {
 	)}
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-	require.NoError(t, c.RestartApp(t.Context(), theNamespace, "shop", now))
+	require.NoError(t, c.RestartApp(t.Context(), theNamespace, "shop", now, nil))
 	web, err := c.Clientset.AppsV1().Deployments(theNamespace).Get(t.Context(), "web", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, "2026-01-02T03:04:05Z", web.Spec.Template.Annotations["kubectl.kubernetes.io/restartedAt"])
 
-	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "held", now), "the Deployment held is paused")
-	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "bare", now), "belongs to no Deployment or StatefulSet")
-	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "shopp", now), `did you mean "shop"?`)
+	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "held", now, nil), "the Deployment held is paused")
+	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "bare", now, nil), "belongs to no Deployment or StatefulSet")
+	require.ErrorContains(t, c.RestartApp(t.Context(), theNamespace, "shopp", now, nil), `did you mean "shop"?`)
 }

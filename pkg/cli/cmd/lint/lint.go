@@ -98,7 +98,7 @@ type mistake struct {
 
 func lintRun(ctx context.Context, opts *lintOptions) error {
 	home, _ := opts.Env.Home() // without a home, "~/" in a run file is a mistake
-	check := lint.CheckWith
+	check := lint.Check
 	if opts.kubernetes {
 		check = lint.CheckForCluster
 	}

@@ -106,5 +106,5 @@ func (opts *options) restart(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.RestartAppReporting(ctx, opts.namespace.Name, id, opts.Now(), func(t kubernetes.Problem) { opts.Status.Warning("%s", t) })
+	return cluster.RestartApp(ctx, opts.namespace.Name, id, opts.Now(), func(t kubernetes.Problem) { opts.Status.Warning("%s", t) })
 }

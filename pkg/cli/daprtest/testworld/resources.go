@@ -133,7 +133,7 @@ func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Re
 	config := resource.NewConfiguration()
 	if app.Config != "" {
 		var err error
-		config, err = resource.LoadConfigurationWith(resource.EnvIn(app.Env, app.Isolation.Env), app.Config)
+		config, err = resource.LoadConfiguration(resource.EnvIn(app.Env, app.Isolation.Env), app.Config)
 		if err != nil {
 			return nil, err
 		}

@@ -76,7 +76,7 @@ func (r *resources) loadConfiguration(app runfile.App) *resource.Configuration {
 	if app.Config == "" {
 		return resource.NewConfiguration()
 	}
-	config, err := resource.LoadConfigurationWith(func(name string) (string, bool) {
+	config, err := resource.LoadConfiguration(func(name string) (string, bool) {
 		if value, isGiven := r.givenTo(app).Env[name]; isGiven {
 			return value, true
 		}

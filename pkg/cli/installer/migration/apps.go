@@ -175,7 +175,7 @@ func (m *Migration) restartApps(ctx context.Context) error {
 		if err != nil || len(byApp[app.String()]) == 0 { // it was removed or scaled to zero
 			return err
 		}
-		return m.cluster.RestartAppReporting(ctx, app.Namespace, app.ID, m.record.Started, m.warnOf)
+		return m.cluster.RestartApp(ctx, app.Namespace, app.ID, m.record.Started, m.warnOf)
 	})
 }
 

@@ -194,7 +194,7 @@ func (u *Use) Start(running context.Context) error {
 // configuration reads the app's Configuration.
 func (u *Use) configuration() *resource.Configuration {
 	if u.Config != "" {
-		if c, err := resource.LoadConfigurationWith(resource.EnvIn(u.Env), u.Config); err == nil { // the sidecar reports the error
+		if c, err := resource.LoadConfiguration(resource.EnvIn(u.Env), u.Config); err == nil { // the sidecar reports the error
 			return c
 		}
 	}

@@ -28,6 +28,6 @@ func (o *RunOptions) resolverNeedsAll() bool {
 	if o.Config == "" {
 		return false
 	}
-	config, err := resource.LoadConfigurationWith(resource.EnvIn(o.Env), o.Config) // the sidecar reports the error
+	config, err := resource.LoadConfiguration(resource.EnvIn(o.Env), o.Config) // the sidecar reports the error
 	return err == nil && valuecheck.ResolverOnlyInAll(config.Spec.NameResolution.Component)
 }
