@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -152,7 +151,7 @@ func (c *Cluster) look(ctx context.Context) (*snapshot, error) {
 
 // read reads the snapshot. server is the version of Kubernetes.
 func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err error) {
-	s := &snapshot{Cluster: c, server: server, namespace: installer.DefaultNamespace, metricsOf: c.forwardedMetrics}
+	s := &snapshot{Cluster: c, server: server, namespace: installation.DefaultNamespace, metricsOf: c.forwardedMetrics}
 	s.scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
 		return c.Client.Scheduler(ctx, s.namespace)
 	}

@@ -8,12 +8,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // checkProjectVolumes looks for the projects of "dapr deploy" whose data has vanished. It says nothing to a user who
 // could not have deployed one.
 func checkProjectVolumes(ctx context.Context, s *snapshot) (found []Finding, err error) {
-	ours := metav1.ListOptions{LabelSelector: kubernetes.ManagedByLabel + "=" + kubernetes.FieldManager}
+	ours := metav1.ListOptions{LabelSelector: podapi.ManagedByLabel + "=" + kubernetes.FieldManager}
 	leases, err := s.Client.Clientset.CoordinationV1().Leases(s.apps).List(ctx, ours)
 	if forbidden(err) {
 		return nil, nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helmtest"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
@@ -235,7 +236,7 @@ type fixture struct {
 func newFixture(t *testing.T) fixture {
 	t.Helper()
 	cluster := &fakeCluster{fail: make(map[string]error)}
-	runner := &helmtest.Runner{Namespace: DefaultNamespace, Fail: make(map[string]error), Now: func() time.Time { return now }}
+	runner := &helmtest.Runner{Namespace: installation.DefaultNamespace, Fail: make(map[string]error), Now: func() time.Time { return now }}
 	return fixture{
 		cluster: cluster,
 		helm:    runner,
@@ -272,7 +273,7 @@ func (f fixture) mustInstall(t *testing.T, expressions ...string) {
 			t.Fatal(err)
 		}
 	}
-	if err := f.Install(t.Context(), InstallOptions{Namespace: DefaultNamespace, Values: v, Timeout: time.Minute}, f.cluster); err != nil {
+	if err := f.Install(t.Context(), InstallOptions{Namespace: installation.DefaultNamespace, Values: v, Timeout: time.Minute}, f.cluster); err != nil {
 		t.Fatal(err)
 	}
 	f.cluster.log, f.helm.Calls = nil, nil

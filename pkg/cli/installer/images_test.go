@@ -26,6 +26,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
@@ -222,7 +223,7 @@ func TestWaitEndsForAnImageThatNeverComes(t *testing.T) {
 func TestFailedPullIsReportedWithoutWaiting(t *testing.T) {
 	f := newFixture(t)
 	withWaitingPod(t, f, ownImage, "ErrImagePull", "no route")
-	require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: DefaultNamespace, Timeout: time.Minute}, f.cluster))
+	require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: installation.DefaultNamespace, Timeout: time.Minute}, f.cluster))
 	require.Contains(t, f.cluster.log, "! pod p: the image "+ownImage+" cannot be pulled: no route; "+imageAdvice)
 }
 
@@ -230,7 +231,7 @@ func TestSlowPullIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, began := newFixture(t), time.Now()
 		withWaitingPod(t, f, ownImage, "ContainerCreating", "")
-		require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: DefaultNamespace, Timeout: time.Minute}, f.cluster))
+		require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: installation.DefaultNamespace, Timeout: time.Minute}, f.cluster))
 		require.Equal(t, firstPullTimeout, time.Since(began))
 		require.NotContains(t, strings.Join(f.cluster.log, "\n"), "! pod")
 	})

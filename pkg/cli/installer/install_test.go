@@ -10,10 +10,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
-var options = InstallOptions{Namespace: DefaultNamespace, Wait: true, Timeout: time.Minute}
+var options = InstallOptions{Namespace: installation.DefaultNamespace, Wait: true, Timeout: time.Minute}
 
 func TestInstall(t *testing.T) {
 	f := newFixture(t)
@@ -82,7 +83,7 @@ func TestInstallRefusals(t *testing.T) {
 				f.cluster.missing = []kubernetes.Permission{
 					{Verb: "create", Group: "rbac.authorization.k8s.io", Resource: "clusterroles"},
 					{Verb: "patch", Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"},
-					{Verb: "list", Resource: "pods", Namespace: DefaultNamespace},
+					{Verb: "list", Resource: "pods", Namespace: installation.DefaultNamespace},
 				}
 			},
 			want: `missing permissions in the cluster "test"; ask its administrator for these, or choose another context:
@@ -160,7 +161,7 @@ func TestAFailedInstallationUndoesItself(t *testing.T) {
 		"Helm, in a namespace that was there": {
 			prepare: func(f fixture) {
 				f.helm.Fail["Install"] = errors.New("refused")
-				f.cluster.namespaces = []string{DefaultNamespace}
+				f.cluster.namespaces = []string{installation.DefaultNamespace}
 			},
 			want: "refused",
 			undone: []string{
@@ -215,7 +216,7 @@ func TestInstallWithAnExistingTrustBundle(t *testing.T) {
 
 func TestInstallWithoutWaiting(t *testing.T) {
 	f := newFixture(t)
-	require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: DefaultNamespace, Timeout: time.Minute}, f.cluster))
+	require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: installation.DefaultNamespace, Timeout: time.Minute}, f.cluster))
 	require.Equal(t, `! The injector is not ready yet, and pods that are created before may start without a sidecar. `+
 		`Wait for it with "kubectl rollout status deployment/dapr-sidecar-injector -n dapr-system"`, f.cluster.log[len(f.cluster.log)-1])
 }
@@ -247,7 +248,7 @@ func TestEveryKindOfTheChartHasARight(t *testing.T) {
 	for _, o := range objects {
 		require.NotEmpty(t, permissionsFor([]*unstructured.Unstructured{o}, "create"), o.GetKind())
 	}
-	require.Contains(t, f.cluster.required, kubernetes.Permission{Verb: "create", Group: "apps", Resource: "deployments", Namespace: DefaultNamespace})
+	require.Contains(t, f.cluster.required, kubernetes.Permission{Verb: "create", Group: "apps", Resource: "deployments", Namespace: installation.DefaultNamespace})
 	require.Contains(t, f.cluster.required, kubernetes.Permission{Verb: "create", Group: "rbac.authorization.k8s.io", Resource: "roles", Namespace: "default"})
 	require.Contains(t, f.cluster.required, kubernetes.Permission{Verb: "create", Group: "rbac.authorization.k8s.io", Resource: "clusterroles"})
 }

@@ -21,10 +21,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
 
-// DefaultNamespace is the control plane's namespace unless the user chooses another
-// one, or the cluster denies writes in it.
-const DefaultNamespace = installation.DefaultNamespace
-
 const (
 	// release is the name of the Helm release.
 	release = "dapr"

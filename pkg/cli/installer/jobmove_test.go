@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
@@ -23,7 +24,7 @@ type movingCluster struct {
 
 func jobsIn(store string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: DefaultNamespace, Name: "dapr-scheduler-data"}, Data: map[string]string{"created": "then", "store": store},
+		ObjectMeta: metav1.ObjectMeta{Namespace: installation.DefaultNamespace, Name: "dapr-scheduler-data"}, Data: map[string]string{"created": "then", "store": store},
 	}
 }
 

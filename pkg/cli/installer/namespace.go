@@ -55,16 +55,16 @@ func (c *ControlPlane) InstallAnywhere(ctx context.Context, o InstallOptions, re
 	}
 	// The jobs and the certificate authority of an earlier installation must stay in use, also if the policy has ended.
 	remains := c.visible(ctx, installation.Remains)
-	remainsInDefault := slices.Contains(remains, DefaultNamespace)
+	remainsInDefault := slices.Contains(remains, installation.DefaultNamespace)
 	if remainsInDefault || !slices.Contains(remains, installation.FallbackNamespace) {
-		o.Namespace = DefaultNamespace
+		o.Namespace = installation.DefaultNamespace
 		if err = c.Install(ctx, o, report); !errors.As(err, &denied) {
 			return o.Namespace, err
 		}
 		report.Warning("Using the namespace %s, because %v", installation.FallbackNamespace, err)
 	}
 	if remainsInDefault {
-		report.Warning("The certificate authority and the jobs of an earlier installation stay in the namespace %s, and are not used. Restart the apps that still run", DefaultNamespace)
+		report.Warning("The certificate authority and the jobs of an earlier installation stay in the namespace %s, and are not used. Restart the apps that still run", installation.DefaultNamespace)
 	}
 	o.Namespace = installation.FallbackNamespace
 	return c.InstallAnywhere(ctx, o, report)
@@ -134,7 +134,7 @@ func (c *ControlPlane) installed(ctx context.Context, namespace string) ([]*helm
 		namespaces = c.visible(ctx, installation.Running)
 	}
 	if len(namespaces) == 0 {
-		namespaces = []string{DefaultNamespace}
+		namespaces = []string{installation.DefaultNamespace}
 	}
 	var releases []*helm.Release
 	var failure error
@@ -162,7 +162,7 @@ func (c *ControlPlane) namespaceToRemove(ctx context.Context) (string, error) {
 	slices.Sort(found)
 	switch found = slices.Compact(found); len(found) {
 	case 0:
-		return DefaultNamespace, failure
+		return installation.DefaultNamespace, failure
 	case 1:
 		return found[0], nil
 	}

@@ -110,15 +110,15 @@ func TestDeniedNamespace(t *testing.T) {
 			api := f.withAPI()
 			var before []string
 			if c.exists {
-				before = []string{DefaultNamespace}
-				require.NoError(t, api.Tracker().Add(namespaceObject(DefaultNamespace)))
+				before = []string{installation.DefaultNamespace}
+				require.NoError(t, api.Tracker().Add(namespaceObject(installation.DefaultNamespace)))
 			}
 			if c.hidden {
 				forbid(api, "get", "namespaces", "no right", "")
 			}
-			forbid(api, "create", c.resource, denial, DefaultNamespace)
+			forbid(api, "create", c.resource, denial, installation.DefaultNamespace)
 
-			_, err := f.installAnywhere(t, DefaultNamespace)
+			_, err := f.installAnywhere(t, installation.DefaultNamespace)
 			require.Regexp(t, "^the cluster denies writes in the namespace dapr-system: .*"+denial+"; choose another namespace with --namespace$", err)
 			require.Empty(t, f.cluster.log)
 			require.Equal(t, before, namespacesIn(t, api))
@@ -139,7 +139,7 @@ func TestDeniedNamespace(t *testing.T) {
 func TestBothNamespacesAreDenied(t *testing.T) {
 	f := newFixture(t)
 	api := f.withAPI()
-	forbid(api, "create", "secrets", denial, DefaultNamespace, fallback)
+	forbid(api, "create", "secrets", denial, installation.DefaultNamespace, fallback)
 	_, err := f.installAnywhere(t, "")
 	require.Regexp(t, fallback+": .*"+denial+"; choose another namespace", err)
 	require.Empty(t, namespacesIn(t, api))
@@ -150,7 +150,7 @@ func TestAMissingPermissionChoosesNoOtherNamespace(t *testing.T) {
 		f := newFixture(t)
 		api := f.withAPI()
 		f.cluster.missing = []kubernetes.Permission{{Verb: "create", Resource: "namespaces"}}
-		forbid(api, "create", "namespaces", "no right", DefaultNamespace)
+		forbid(api, "create", "namespaces", "no right", installation.DefaultNamespace)
 		if hidden {
 			forbid(api, "get", "namespaces", "no right", "")
 		}
@@ -158,10 +158,10 @@ func TestAMissingPermissionChoosesNoOtherNamespace(t *testing.T) {
 		require.Regexp(t, `^the namespace dapr-system does not exist: missing permissions .*\n  namespaces: create$`, err)
 		require.Empty(t, f.cluster.log)
 
-		require.NoError(t, api.Tracker().Add(namespaceObject(DefaultNamespace)))
+		require.NoError(t, api.Tracker().Add(namespaceObject(installation.DefaultNamespace)))
 		namespace, err := f.installAnywhere(t, "")
 		require.NoError(t, err, "an administrator has created it")
-		require.Equal(t, DefaultNamespace, namespace)
+		require.Equal(t, installation.DefaultNamespace, namespace)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestInstallFindsWhatAnUninstallationHasLeft(t *testing.T) {
 	require.Equal(t, fallback, namespace)
 
 	f = newFixture(t)
-	forbid(f.withAPI(remainsIn(DefaultNamespace)), "create", "secrets", denial, DefaultNamespace)
+	forbid(f.withAPI(remainsIn(installation.DefaultNamespace)), "create", "secrets", denial, installation.DefaultNamespace)
 	_, err = f.installAnywhere(t, "")
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(f.cluster.log, "\n"), "jobs of an earlier installation stay in the namespace dapr-system, and are not used")
@@ -182,7 +182,7 @@ func TestInstallFindsWhatAnUninstallationHasLeft(t *testing.T) {
 func TestUpgradeInADeniedNamespace(t *testing.T) {
 	f := newFixture(t)
 	f.mustInstall(t)
-	forbid(f.withAPI(), "create", "secrets", denial, DefaultNamespace)
+	forbid(f.withAPI(), "create", "secrets", denial, installation.DefaultNamespace)
 	f.Version = "1.3.0"
 	_, err := f.PlanUpgrade(t.Context(), UpgradeOptions{Timeout: time.Minute})
 	require.ErrorContains(t, err, denial)
@@ -195,7 +195,7 @@ func TestUpgradeAndUninstallWithRightsInOneNamespace(t *testing.T) {
 	api := f.withAPI(operatorIn(fallback))
 	_, err := f.installAnywhere(t, fallback)
 	require.NoError(t, err)
-	forbid(api, "list", "*", "no right", "", DefaultNamespace)
+	forbid(api, "list", "*", "no right", "", installation.DefaultNamespace)
 	f.helm.Fail["Find"] = errors.New("no right")
 	f.Version = "1.3.0"
 	upgrade, err := f.PlanUpgrade(t.Context(), UpgradeOptions{Timeout: time.Minute})
@@ -213,13 +213,13 @@ func TestUninstallFindsTheNamespace(t *testing.T) {
 		objects   []runtime.Object
 		want, err string
 	}{
-		"nothing":                      {want: DefaultNamespace},
+		"nothing":                      {want: installation.DefaultNamespace},
 		"a release without pods":       {releases: []string{"ops"}, want: "ops"},
-		"a release, and older remains": {releases: []string{"ops"}, objects: []runtime.Object{remainsIn(DefaultNamespace), operatorIn("ops")}, want: "ops"},
+		"a release, and older remains": {releases: []string{"ops"}, objects: []runtime.Object{remainsIn(installation.DefaultNamespace), operatorIn("ops")}, want: "ops"},
 		"remains":                      {objects: []runtime.Object{remainsIn("ops")}, want: "ops"},
-		"two releases":                 {releases: []string{"ops", DefaultNamespace}, err: several},
-		"a release and other pods":     {releases: []string{DefaultNamespace}, objects: []runtime.Object{operatorIn("ops")}, err: several},
-		"two remains":                  {objects: []runtime.Object{remainsIn("ops"), remainsIn(DefaultNamespace)}, err: several},
+		"two releases":                 {releases: []string{"ops", installation.DefaultNamespace}, err: several},
+		"a release and other pods":     {releases: []string{installation.DefaultNamespace}, objects: []runtime.Object{operatorIn("ops")}, err: several},
+		"two remains":                  {objects: []runtime.Object{remainsIn("ops"), remainsIn(installation.DefaultNamespace)}, err: several},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
@@ -82,7 +83,7 @@ func TestPausesFollowThePods(t *testing.T) {
 	} {
 		for i, start := range starts {
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-				Namespace: DefaultNamespace, Name: fmt.Sprint(workload, "-", i), CreationTimestamp: metav1.NewTime(now),
+				Namespace: installation.DefaultNamespace, Name: fmt.Sprint(workload, "-", i), CreationTimestamp: metav1.NewTime(now),
 				Labels: map[string]string{"app": workload, "app.kubernetes.io/part-of": "dapr", "app.kubernetes.io/instance": release},
 			}}
 			if start > 0 {

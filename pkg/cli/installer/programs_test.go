@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientset "k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 )
 
 const (
@@ -67,7 +69,7 @@ func TestUpgradeBetweenBuildsFromSource(t *testing.T) {
 	require.ErrorContains(t, err, stale+sourceImage+"edge", `instead of "Nothing to do"`)
 
 	f.fromSource(t, newBuild, newCommit, "mine", oldCommit)
-	require.NoError(t, f.checkPrograms(t.Context(), DefaultNamespace), "the user has chosen another image")
+	require.NoError(t, f.checkPrograms(t.Context(), installation.DefaultNamespace), "the user has chosen another image")
 	f.fromSource(t, newBuild, newCommit, newBuild, "")
-	require.NoError(t, f.checkPrograms(t.Context(), DefaultNamespace), "the user may not read logs")
+	require.NoError(t, f.checkPrograms(t.Context(), installation.DefaultNamespace), "the user may not read logs")
 }

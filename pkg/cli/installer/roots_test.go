@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
 
@@ -36,7 +37,7 @@ func TestSidecarsWithAnotherRoot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			kept := remainsIn(DefaultNamespace)
+			kept := remainsIn(installation.DefaultNamespace)
 			kept.Data = map[string][]byte{"ca.crt": []byte(roots(c.kept))}
 			f.withAPI(kept, &corev1.Pod{
 				ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "cart", Labels: map[string]string{inject.LabelInjected: "true"}},
@@ -47,7 +48,7 @@ func TestSidecarsWithAnotherRoot(t *testing.T) {
 			for _, part := range [][2]string{{"root", "certPEM"}, {"issuer", "certPEM"}, {"issuer", "keyPEM"}} {
 				v.Put(roots(c.given), "dapr_sentry", "tls", part[0], part[1])
 			}
-			require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: DefaultNamespace, Values: v, Wait: true, Timeout: time.Minute}, f.cluster))
+			require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: installation.DefaultNamespace, Values: v, Wait: true, Timeout: time.Minute}, f.cluster))
 			log := strings.Join(f.cluster.log, "\n")
 			require.Equal(t, c.warns, strings.Contains(log, "root certificate of 1 running sidecar, such as that of the pod shop/cart"), log)
 		})

@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
 func (f fixture) removal(t *testing.T, o UninstallOptions) *UninstallPlan {
 	t.Helper()
 	if o.Namespace == "" {
-		o.Namespace = DefaultNamespace
+		o.Namespace = installation.DefaultNamespace
 	}
 	o.Timeout = time.Minute
 	r, err := f.PlanUninstall(t.Context(), o)
@@ -83,10 +84,10 @@ func TestUninstallAfterTheDefinitionsAreGone(t *testing.T) {
 func TestUninstallRefusals(t *testing.T) {
 	f := newFixture(t)
 	f.mustInstall(t)
-	o := UninstallOptions{Namespace: DefaultNamespace, All: true, Timeout: time.Minute}
+	o := UninstallOptions{Namespace: installation.DefaultNamespace, All: true, Timeout: time.Minute}
 	f.cluster.missing = []kubernetes.Permission{
 		{Verb: "delete", Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"},
-		{Verb: "delete", Resource: "services", Namespace: DefaultNamespace},
+		{Verb: "delete", Resource: "services", Namespace: installation.DefaultNamespace},
 	}
 	_, err := f.PlanUninstall(t.Context(), o)
 	require.ErrorContains(t, err, "\n  customresourcedefinitions.apiextensions.k8s.io: delete\n  services: delete in the namespace dapr-system")
@@ -106,8 +107,8 @@ func TestUninstallAllNeedsTheRightNamespace(t *testing.T) {
 	require.EqualError(t, err, "There is no control plane in the namespace dapr-sytem, but there is one in dapr-system: choose it with --namespace. Nothing was deleted")
 
 	f.helm.Releases = nil
-	o := UninstallOptions{Namespace: DefaultNamespace, All: true, Timeout: time.Minute}
-	f.cluster.services = []kubernetes.Service{{Name: "dapr-operator", Namespace: DefaultNamespace}}
+	o := UninstallOptions{Namespace: installation.DefaultNamespace, All: true, Timeout: time.Minute}
+	f.cluster.services = []kubernetes.Service{{Name: "dapr-operator", Namespace: installation.DefaultNamespace}}
 	_, err = f.PlanUninstall(t.Context(), o)
 	require.EqualError(t, err, "The control plane in the namespace dapr-system is not a Helm release: remove it with the tool that installed it. Nothing was deleted")
 
@@ -136,7 +137,7 @@ func TestObjectsDeletedWithTheirDefinitions(t *testing.T) {
 	f.cluster.objects = map[string][]unstructured.Unstructured{"components.dapr.io": {
 		object("orders", map[string]string{"team": "a"}, nil),
 		object("sample", map[string]string{"app.kubernetes.io/managed-by": kubernetes.FieldManager}, nil),
-		object("daprsystem", nil, map[string]string{"meta.helm.sh/release-name": "dapr", "meta.helm.sh/release-namespace": DefaultNamespace}),
+		object("daprsystem", nil, map[string]string{"meta.helm.sh/release-name": "dapr", "meta.helm.sh/release-namespace": installation.DefaultNamespace}),
 	}}
 	objects := f.removal(t, UninstallOptions{All: true, Dev: true}).Objects()
 	require.Len(t, objects, 1)

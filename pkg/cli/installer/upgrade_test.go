@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
@@ -102,7 +103,7 @@ func TestStatefulSetIsReplacedIfItCannotChange(t *testing.T) {
 	f.mustInstall(t)
 	p := f.plan(t, set("dapr_placement.cluster.forceInMemoryLog=false"))
 	require.Equal(t, []string{"dapr-placement-server"}, p.Recreated)
-	require.Contains(t, f.cluster.required, kubernetes.Permission{Verb: "delete", Resource: "pods", Namespace: DefaultNamespace})
+	require.Contains(t, f.cluster.required, kubernetes.Permission{Verb: "delete", Resource: "pods", Namespace: installation.DefaultNamespace})
 	require.NoError(t, f.Upgrade(t.Context(), p, f.cluster))
 	require.Equal(t, []string{"orphan dapr-placement-server", "replace the pods of dapr-placement-server", "✓ Updating version 1.2.3"}, f.cluster.log[2:5])
 }
@@ -255,7 +256,7 @@ func TestUpgradeRefusals(t *testing.T) {
 		},
 		"too few permissions": {
 			prepare: func(f fixture) {
-				f.cluster.missing = []kubernetes.Permission{{Verb: "patch", Group: "apps", Resource: "deployments", Namespace: DefaultNamespace}}
+				f.cluster.missing = []kubernetes.Permission{{Verb: "patch", Group: "apps", Resource: "deployments", Namespace: installation.DefaultNamespace}}
 			},
 			want: "deployments.apps: patch in the namespace dapr-system",
 		},

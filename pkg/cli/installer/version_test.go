@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/system/version"
 )
@@ -25,7 +26,7 @@ func TestEverythingHasTheBuildsVersion(t *testing.T) {
 	require.NoError(t, err)
 	values := helm.Values{}
 	c.setTag(values)
-	rendered, err := chart.Template(t.Context(), helm.Target{Release: release, Namespace: DefaultNamespace}, values)
+	rendered, err := chart.Template(t.Context(), helm.Target{Release: release, Namespace: installation.DefaultNamespace}, values)
 	require.NoError(t, err)
 	require.Equal(t, want, chart.Version())
 	require.Equal(t, want, rendered.Version, "the chart's appVersion")

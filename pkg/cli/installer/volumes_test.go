@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 )
 
@@ -29,7 +30,7 @@ var standard = &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{
 
 func claim(name, volume string) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: DefaultNamespace, Name: name}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: volume},
+		ObjectMeta: metav1.ObjectMeta{Namespace: installation.DefaultNamespace, Name: name}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: volume},
 	}
 }
 
@@ -44,7 +45,7 @@ func (f fixture) manifest() string { return f.helm.Releases[len(f.helm.Releases)
 
 func claimsOf(t *testing.T, set *fake.Clientset) (names []string) {
 	t.Helper()
-	list, err := set.CoreV1().PersistentVolumeClaims(DefaultNamespace).List(t.Context(), metav1.ListOptions{})
+	list, err := set.CoreV1().PersistentVolumeClaims(installation.DefaultNamespace).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
 	for _, c := range list.Items {
 		names = append(names, c.Name)

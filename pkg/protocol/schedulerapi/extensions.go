@@ -7,8 +7,8 @@ import (
 )
 
 // This file has our extensions of Dapr's scheduler protocol: fields, enum values and gRPC services. This file
-// lists them all, and the other files have their messages and calls. Only the messages of AdminService are elsewhere, in
-// the public package schedulerapi, and those of EntriesService, in statetransfer.
+// lists them all, and the other files have their messages and calls. Only the messages of EntriesService are
+// elsewhere, in package stateapi.
 //
 // The numbers and names are stored and sent to other releases, so they never change. A program that does not know a
 // field ignores it, and one that does not know a service responds with Unimplemented.

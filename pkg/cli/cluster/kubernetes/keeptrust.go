@@ -8,6 +8,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // KeepTrust saves the certificate authority of the control plane. The returned function
@@ -59,7 +61,7 @@ func (c *Client) AdoptTrust(ctx context.Context, namespace, release string) (fou
 		if annotations == nil {
 			annotations = make(map[string]string)
 		}
-		labels[ManagedByLabel] = "Helm"
+		labels[podapi.ManagedByLabel] = "Helm"
 		annotations["meta.helm.sh/release-name"], annotations["meta.helm.sh/release-namespace"] = release, namespace
 		o.SetLabels(labels)
 		o.SetAnnotations(annotations)

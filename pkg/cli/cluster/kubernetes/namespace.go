@@ -8,6 +8,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // EnsureNamespace creates a namespace if it does not exist, and reports whether it did.
@@ -24,7 +26,7 @@ func (c *Client) EnsureNamespace(ctx context.Context, name string) (created bool
 			return false, err
 		}
 		_, err = namespaces.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-			Name: name, Labels: map[string]string{ManagedByLabel: FieldManager},
+			Name: name, Labels: map[string]string{podapi.ManagedByLabel: FieldManager},
 		}}, metav1.CreateOptions{FieldManager: FieldManager})
 		if hidden && apierrors.IsForbidden(err) && c.hiddenNamespaceExists(ctx, name) {
 			return true, nil
@@ -50,7 +52,7 @@ func (c *Client) hiddenNamespaceExists(ctx context.Context, name string) bool {
 // contains pods. It reports whether it did.
 func (c *Client) DeleteOwnNamespace(ctx context.Context, name string) (bool, error) {
 	found, err := c.Clientset.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && found.Labels[ManagedByLabel] != FieldManager {
+	if apierrors.IsNotFound(err) || err == nil && found.Labels[podapi.ManagedByLabel] != FieldManager {
 		return false, nil
 	}
 	if err != nil {

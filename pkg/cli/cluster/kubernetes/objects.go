@@ -20,13 +20,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
-// ManagedByLabel with the value FieldManager marks objects that this program created
-// outside a Helm release, and may delete.
-const ManagedByLabel = podapi.ManagedByLabel
-
 // CreatedHere reports whether this program created an object outside a Helm release.
 func CreatedHere(o *unstructured.Unstructured) bool {
-	return o.GetLabels()[ManagedByLabel] == FieldManager
+	return o.GetLabels()[podapi.ManagedByLabel] == FieldManager
 }
 
 // ReadObjects returns the objects in all YAML files of a directory, sorted by file name.
@@ -77,7 +73,7 @@ func (c *Client) CreateMissing(ctx context.Context, objects []*unstructured.Unst
 			return created, err
 		}
 		o = o.DeepCopy()
-		o.SetLabels(map[string]string{ManagedByLabel: FieldManager})
+		o.SetLabels(map[string]string{podapi.ManagedByLabel: FieldManager})
 		_, err = resource.Create(ctx, o, metav1.CreateOptions{FieldManager: FieldManager})
 		switch {
 		case apierrors.IsAlreadyExists(err):

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 const (
@@ -132,7 +133,7 @@ func replaceLeaves(tree any) any {
 // closeNetwork denies all traffic of isolated pods, except port forwards. The policy stays, because it must outlast each pod.
 func (c Checker) closeNetwork(ctx context.Context) error {
 	policy := &networkingv1.NetworkPolicy{
-		ObjectMeta: metav1.ObjectMeta{Name: policyName, Labels: map[string]string{kubernetes.ManagedByLabel: kubernetes.FieldManager}},
+		ObjectMeta: metav1.ObjectMeta{Name: policyName, Labels: map[string]string{podapi.ManagedByLabel: kubernetes.FieldManager}},
 		Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{isolatedLabel: "true"}},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // readCluster gathers the facts that no other deployment of the project changes. What the user may not read counts as fine.
@@ -120,7 +121,7 @@ func (r *Release) claims(ctx context.Context) ([]corev1.PersistentVolumeClaim, e
 // otherProjects finds them by their Leases, which stay as long as their data. It looks only into the namespace if the
 // user may not see the others.
 func (d *Deployment) otherProjects(ctx context.Context) (others []plan.Other) {
-	ours := metav1.ListOptions{LabelSelector: kubernetes.ManagedByLabel + "=" + kubernetes.FieldManager}
+	ours := metav1.ListOptions{LabelSelector: podapi.ManagedByLabel + "=" + kubernetes.FieldManager}
 	leases, err := d.Cluster.Clientset.CoordinationV1().Leases("").List(ctx, ours)
 	if err != nil {
 		leases, err = d.Cluster.Clientset.CoordinationV1().Leases(d.Namespace).List(ctx, ours)

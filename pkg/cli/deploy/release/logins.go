@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // pullSecret has the user's logins to private registries, in the project's namespace and in that of the control plane.
@@ -145,6 +146,6 @@ func (d *Deployment) storeLogins(ctx context.Context, namespace string, logins a
 	secret := &corev1.Secret{Type: corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{corev1.DockerConfigJsonKey: text}}
 	secret.Namespace = namespace
 	secret.Name = pullSecret
-	secret.Labels = map[string]string{kubernetes.ManagedByLabel: kubernetes.FieldManager}
+	secret.Labels = map[string]string{podapi.ManagedByLabel: kubernetes.FieldManager}
 	return d.putSecret(ctx, secret)
 }

@@ -1,7 +1,7 @@
 // Package release installs, upgrades and removes a project in a cluster, as one Helm release.
 //
 // Beside the release, it keeps the Secrets of package projectchart, which survive its removal, and a Lease. All of them have
-// the label of kubernetes.ManagedByLabel, and no object without that label or Helm's is ever changed. Each step can be
+// the label of podapi.ManagedByLabel, and no object without that label or Helm's is ever changed. Each step can be
 // repeated, so a command that was killed needs only to run again.
 package release
 
@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
 )
 
 // UI shows the progress, and asks the user.
@@ -132,9 +133,9 @@ const instanceLabel = "app.kubernetes.io/instance"
 
 // ownLabels returns those of the objects beside the release.
 func (r *Release) ownLabels() map[string]string {
-	return map[string]string{kubernetes.ManagedByLabel: kubernetes.FieldManager, instanceLabel: r.Name}
+	return map[string]string{podapi.ManagedByLabel: kubernetes.FieldManager, instanceLabel: r.Name}
 }
 
 func isOurs(labels map[string]string) bool {
-	return labels[kubernetes.ManagedByLabel] == kubernetes.FieldManager
+	return labels[podapi.ManagedByLabel] == kubernetes.FieldManager
 }

@@ -225,7 +225,7 @@ func (s *Store) admit(session *session, l *lease, other *rival) error {
 // reportRestore begins a term without a leader. That outlasts any lease which the database has forgotten.
 func (s *Store) reportRestore(ctx context.Context, session *session, l *lease) error {
 	now := schedulerapi.NoteNow()
-	began, err := s.beginTerm(ctx, session, l, rand.Text(), map[string]string{schedulerapi.RestoredNote: now, LostWritesNote: now})
+	began, err := s.beginTerm(ctx, session, l, rand.Text(), map[string]string{schedulerapi.RestoredNote: now, schedulerapi.LostWritesNote: now})
 	if began {
 		s.options.Log.Error("PostgreSQL has lost acknowledged writes, as after a restore or a failover to a standby that was behind. " +
 			"The latest jobs and reminders may be missing, and others may fire again. Sidecars recover their workflows")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
@@ -124,7 +125,7 @@ func lostWriteWhileIdle(t *testing.T, d database) {
 	r.requireKeys("kept")
 	require.Equal(t, created, r.note("created"))
 	require.True(t, r.countsAsRestored())
-	require.NotEmpty(t, r.note(pgstore.LostWritesNote))
+	require.NotEmpty(t, r.note(schedulerapi.LostWritesNote))
 	require.Equal(t, 1, strings.Count(r.log.String(), "has lost acknowledged writes"))
 }
 

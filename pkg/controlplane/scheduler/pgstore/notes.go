@@ -4,11 +4,7 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
-
-// LostWritesNote has the time at which a scheduler last found that the database lacks acknowledged writes.
-const LostWritesNote = schedulerapi.LostWritesNote
 
 // Note returns a text that SetNote has stored, or "". It works while this scheduler leads.
 func (s *Store) Note(ctx context.Context, key string) (string, error) {

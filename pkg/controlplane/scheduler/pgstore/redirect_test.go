@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/pgstore"
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
@@ -54,7 +55,7 @@ func followerChangesFirst(t *testing.T, d database) {
 	slow.await("follows " + quick.id)
 	require.Equal(t, "early", d.jobs())
 	require.Equal(t, "early late", restored.jobs())
-	require.Empty(t, quick.note(pgstore.LostWritesNote))
+	require.Empty(t, quick.note(schedulerapi.LostWritesNote))
 }
 
 func typoInOneReplica(t *testing.T, d database) {

@@ -115,14 +115,14 @@ func (r *replica) installation(ctx context.Context) (string, error) {
 	return cmp.Or(string(known.Metadata.UID), defaultInstallation), nil
 }
 
-// reportLostWrites moves pgstore.LostWritesNote to the ConfigMap, where "dapr doctor" finds it.
+// reportLostWrites moves schedulerapi.LostWritesNote to the ConfigMap, where "dapr doctor" finds it.
 func (r *replica) reportLostWrites(ctx context.Context) error {
-	at, err := r.store.Note(ctx, pgstore.LostWritesNote)
+	at, err := r.store.Note(ctx, schedulerapi.LostWritesNote)
 	if err != nil || at == "" {
 		return err
 	}
 	if err := r.record(ctx, map[string]string{schedulerapi.LostKey: at, schedulerapi.LostWritesKey: at}); err != nil {
 		return err
 	}
-	return r.store.DeleteNotes(ctx, pgstore.LostWritesNote)
+	return r.store.DeleteNotes(ctx, schedulerapi.LostWritesNote)
 }
