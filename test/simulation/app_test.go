@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 )
 
 const (
@@ -50,8 +52,8 @@ func (a *app) neighbours() []*app {
 // autoscale works as KEDA does, with a trigger for the scheduler's demand and one for the broker's backlog.
 func (a *app) autoscale(ctx context.Context) {
 	for {
-		active, err := a.world.leader.Load().Active(ctx, a.namespace, a.id, pollInterval)
-		active = active || a.world.broker.backlog(a.name()) > 0
+		demand, err := a.world.leader.Load().Demand().Get(ctx, schedulerapi.DemandQuery{Namespace: a.namespace, AppID: a.id, WakeBefore: pollInterval})
+		active := demand.Active || a.world.broker.backlog(a.name()) > 0
 		a.mu.Lock()
 		switch {
 		case active || a.alwaysOn:

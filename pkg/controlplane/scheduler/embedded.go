@@ -1,9 +1,6 @@
 package scheduler
 
 import (
-	"context"
-	"time"
-
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 
@@ -20,11 +17,4 @@ func (s *Scheduler) Register(server grpc.ServiceRegistrar, notes schedulerapi.No
 	schedulerapi.RegisterNotes(server, notes, nil, s)
 	schedulerapi.RegisterReports(server, s.Demand())
 	schedulerapi.RegisterDemand(server, s.Demand())
-}
-
-// Active serves an autoscaler in the same process: it reports whether an app needs a replica now or within
-// wakeBefore. After an error, the autoscaler should leave the app as it is.
-func (s *Scheduler) Active(ctx context.Context, namespace, appID string, wakeBefore time.Duration) (bool, error) {
-	state, err := s.Demand().Get(ctx, schedulerapi.DemandQuery{Namespace: namespace, AppID: appID, WakeBefore: wakeBefore})
-	return state.Active, err
 }

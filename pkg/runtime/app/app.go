@@ -231,9 +231,6 @@ func (c *Channel) Close() error { return c.app.close() }
 // Protocol returns the protocol of the app.
 func (c *Channel) Protocol() Protocol { return c.options.Protocol }
 
-// Address returns the app's "host:port".
-func (c *Channel) Address() string { return c.address }
-
 // Health returns the health checks, or nil when they are not enabled.
 func (c *Channel) Health() *Health { return c.health }
 
