@@ -49,7 +49,7 @@ dapr_runtime_service_invocation_endpoint_total{endpoint="bureau",status="503"} 3
 		case r.URL.Path == "/v1.0/metadata":
 			io.WriteString(w, `{"workflows":{"connectedWorkers":1},"httpEndpoints":[{"name":"bureau"},{"name":"archive"}],"subscriptions":[{"pubsubname":"p","topic":"t","deadLetterTopic":"d"}]}`)
 		case r.URL.Path == workflowapi.Path:
-			io.WriteString(w, `{"total":2}`)
+			io.WriteString(w, `{"total":4,"counts":{"FAILED":2,"STALLED":2}}`)
 		case r.FormValue("delayed") == "true":
 			io.WriteString(w, `{"delayed":[{"pubsub":"p","topic":"refused","events":2,"next":"2020-01-01T00:00:00Z","problem":"the topic is closed"},
 				{"pubsub":"p","topic":"slow","events":1,"next":"2020-01-01T00:00:00Z"},{"pubsub":"p","topic":"early","events":1,"next":"2200-01-01T00:00:00Z"}]}`)
