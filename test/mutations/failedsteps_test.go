@@ -21,8 +21,8 @@ var failedStepBugs = []bug{
 		old: "Reopens: reopens", new: "Reopens: !BUG && reopens",
 	},
 	{
-		name: "a retry starts an activity that it should hold", file: "blocks/workflow/retry/holds.go", flags: withFailedSteps,
-		old: "if stillRuns || isFanOut || isNamed {", new: "if BUG || stillRuns || isFanOut || isNamed {",
+		name: "a retry starts an activity that it should hold", file: "blocks/workflow/retry/holdcases.go", flags: withFailedSteps,
+		old: "return q.c.isActivity() && q.c.Name() == q.p.start", new: "return BUG || q.c.isActivity() && q.c.Name() == q.p.start",
 	},
 	{
 		name: "a held activity never starts", file: "blocks/workflow/engine/turn.go", flags: withFailedSteps,

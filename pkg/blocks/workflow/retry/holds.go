@@ -1,7 +1,6 @@
 package retry
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
@@ -37,71 +36,9 @@ func (t *timeline) holdFailed() (*probe, error) {
 	return p, nil
 }
 
-// holds returns Step.Held for a failed or open call of an instance with an error.
-func (p *probe) holds(c call) (bool, error) {
-	if p.isPause(c.Begun) {
-		return false, p.checkPause(c)
-	}
-	attempt, refusal := p.Attempts[c.Begun.GetEventId()], p.final[c.Begun.GetEventId()]
-	needsWait := attempt.Postponed() || refusal != nil
-	hasGoneOn := p.isPassed(c) || p.idle.steps > 0
-	isLargeFanOut := !hasGoneOn && len(p.calls) > maxTested
-	isFanOut := !needsWait && (p.ahead || isLargeFanOut)
-	// A stall does not stop an activity that a worker has.
-	stillRuns := p.progress.Ended == nil && c.isActivity() && c.Failure == nil && !attempt.Paused()
-	isNamed := c.isActivity() && c.Name() == p.start
-	if stillRuns || isFanOut || isNamed {
-		return false, nil
-	}
-	b, err := p.batchOf(c)
-	if err != nil {
-		return false, err
-	}
-	p.withBatch[c.Begun] = p.isJudgedWithBatch(c, b)
-	if p.exceedsReplays(c, b) && p.canHold(c) {
-		return true, nil // The next turns start it if the code waits for it.
-	}
-	if waits, err := p.waitsForCall(c, b); err != nil || waits {
-		return false, cmp.Or(err, refusal)
-	}
-	isLeft := hasGoneOn
-	if p.canHold(c) {
-		isLeft = c.Failure != nil
-	}
-	if needsWait || isLeft {
-		return true, nil
-	}
-	if waited, err := p.hasWaitedForCall(c, b); err != nil || waited {
-		return waited, err
-	}
-	return false, p.checkBackground(c, b, hasGoneOn)
-}
-
-// checkBackground refuses a call that seems to run in the background, if its retry policy hides a wait. If the end of the
-// instance has stopped it, a compensation may also have undone it in advance.
-func (p *probe) checkBackground(c call, b *batch, hasGoneOn bool) error {
-	alone, err := p.failingCall(c, b)
-	hidesWait := hasGoneOn && alone.blindPauses > p.idle.blindPauses
-	mayBeUndone := p.progress.Ended != nil && p.compensatesSince(c.beganAt)
-	if hidesWait || mayBeUndone {
-		return cmp.Or(err, p.undecidable(c))
-	}
-	return err
-}
-
 // undecidable refuses an open call that the code may either need or have left.
 func (p *probe) undecidable(c call) error {
 	return Refuse(workflowapi.RefusedOvertaken, "%v; only if the workflow needs that activity, name it with --start", p.refusal(c))
-}
-
-// checkPause refuses a call in a pause of its retry policy if it may have lost a race. Nothing can hold it, because the SDK
-// itself begins the next attempt.
-func (p *probe) checkPause(c call) error {
-	losesNow := p.progress.Ended != nil && p.idle.steps > 0 && len(p.lateSignals()) > 0
-	if losesNow || p.rivalOf(c) >= 0 {
-		return p.refusal(c)
-	}
-	return nil
 }
 
 // Awaited returns the IDs of the held activities for which the code of a running instance waits, once it has the events of
