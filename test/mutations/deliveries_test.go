@@ -28,7 +28,7 @@ var deliveryBugs = []bug{
 		old: "case allNew && recordsWaits:", new: "case allNew && recordsWaits && !BUG:",
 	},
 	{
-		name: "a successor forgets the delivery keys", file: "blocks/workflow/engine/orstart.go",
+		name: "a successor forgets the delivery keys", file: "blocks/workflow/engine/raiseorstart.go",
 		old: "	in.data.index.deliveries.carry(start, nil)\n", new: "if !BUG {\nin.data.index.deliveries.carry(start, nil)\n}\n",
 	},
 	{

@@ -43,7 +43,7 @@ var runningBugs = []bug{
 		old: "tx.Past != nil) && d.index.Ended != nil", new: "tx.Past != nil) && (BUG || d.index.Ended != nil)",
 	},
 	{
-		name: "raise-or-start skips the run queue", file: "blocks/workflow/engine/orstart.go",
+		name: "raise-or-start skips the run queue", file: "blocks/workflow/engine/raiseorstart.go",
 		old: "in.newTicket(start)", new: "map[bool]record.Ticket{false: in.newTicket(start)}[BUG]",
 	},
 	{

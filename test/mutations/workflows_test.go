@@ -67,7 +67,7 @@ var workflowBugs = []bug{
 		old: "	if keep := cmp.Or(own, p.AnyTerminal)", new: "	if BUG {\nown = nil\n}\nif keep := cmp.Or(own, p.AnyTerminal)",
 	},
 	{
-		name: "retention ignores redeliveries", file: "blocks/workflow/engine/once.go",
+		name: "retention ignores redeliveries", file: "blocks/workflow/engine/deliverykeys.go",
 		old: "		return redeliveryWindow\n", new: "		if !BUG {\nreturn redeliveryWindow\n}\n",
 	},
 	{
@@ -119,7 +119,7 @@ var workflowBugs = []bug{
 		old: "if s.used(namespace)+smallJob > s.quota(namespace) {", new: "if !BUG && s.used(namespace)+smallJob > s.quota(namespace) {",
 	},
 	{
-		name: "delivery keys are ignored", file: "blocks/workflow/engine/once.go",
+		name: "delivery keys are ignored", file: "blocks/workflow/engine/deliverykeys.go",
 		old: "	if d.hasDelivery(key) {", new: "	if !BUG && d.hasDelivery(key) {",
 	},
 	{

@@ -4,7 +4,7 @@
 // A retry turns a failed step into a slow step: it removes the failure from the history, and the new result is appended
 // later. All other events keep their order, so each step keeps its number. That is safe only if the workflow has not acted on
 // the failure. An activity for which the code does not wait is held until it does, see holds.go. A running
-// instance holds its activities by the same rule, see left.go.
+// instance holds its activities by the same rule, see stoppedwaiting.go.
 package retry
 
 import (

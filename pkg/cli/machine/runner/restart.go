@@ -14,12 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
-// firstRestartDelay and maxRestartDelay are the limits of the backoff delay before an app restarts.
-const (
-	firstRestartDelay = time.Second
-	maxRestartDelay   = 30 * time.Second
-)
-
 // restartRequested is a cause of a restart, as it appears in a message.
 const restartRequested = "A restart was requested"
 

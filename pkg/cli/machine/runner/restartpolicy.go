@@ -9,6 +9,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
+// firstRestartDelay and maxRestartDelay are the limits of the backoff delay before an app restarts.
+const (
+	firstRestartDelay = time.Second
+	maxRestartDelay   = 30 * time.Second
+)
+
 const (
 	// The policy "on-failure" gives up after maxSidecarCrashes within crashWindow.
 	maxSidecarCrashes = 5
