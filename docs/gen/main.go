@@ -2,7 +2,8 @@
 // from the flags of the sidecar, annotations.md from the table in pkg/resource/inject,
 // resources.md from the types in pkg/resource, the tables in components.md and settings.md from pkg/resource/catalog,
 // chart-values.md from embed/chart, errors.md from the error codes in pkg, and docs/session.svg from session.txt.
-// It also writes the table of extensions in docs/guide/migration.md from pkg/resource/catalog:
+// It also writes the table of extensions in docs/guide/migration.md from pkg/resource/catalog, and adds the fields of
+// pkg/resource/sidecaroption to self-hosted.md:
 //
 //	go run ./docs/gen
 package main
@@ -63,6 +64,10 @@ func pages(root fs.FS) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	selfHosted, err := runFileFields(root)
+	if err != nil {
+		return nil, err
+	}
 	values, err := chartValues(root)
 	if err != nil {
 		return nil, err
@@ -77,7 +82,7 @@ func pages(root fs.FS) (map[string][]byte, error) {
 	}
 	return map[string][]byte{
 		cliPage: commands, componentsPage: components, annotationsPage: annotations(), resourcesPage: resources, daprdPage: daprd, sessionPicture: session,
-		settingsPage: settings, chartPage: values, errorsPage: codes, migrationPage: migration,
+		settingsPage: settings, chartPage: values, errorsPage: codes, migrationPage: migration, selfHostedPage: selfHosted,
 	}, nil
 }
 

@@ -163,18 +163,18 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 	if !d.want(n, path, "a mapping", "!!map") {
 		return
 	}
-	fields := fieldsOf(v.Type())
+	fields := fieldValues(v)
 	var unknown []pair
 	set := make(map[string]bool)
 	for _, p := range pairs(n) {
 		name := sameField(p.key.Value, fields)
 		field := child(path, name)
-		index, ok := fields[name]
+		to, ok := fields[name]
 		switch {
 		case ok:
 			set[name] = true
 			d.header.lines[field] = p.key.Line
-			d.value(p.value, v.FieldByIndex(index), field)
+			d.value(p.value, to, field)
 		case !ignores(v, name) && !yamlfile.IsExtension(name):
 			unknown = append(unknown, p)
 		}
@@ -186,7 +186,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 
 // sameField returns the field that has the name in upper or lower case, or the name
 // itself. Kubernetes ignores the case of fields, too.
-func sameField(name string, fields map[string][]int) string {
+func sameField(name string, fields map[string]reflect.Value) string {
 	if _, ok := fields[name]; !ok {
 		for field := range fields {
 			if strings.EqualFold(field, name) {
@@ -334,6 +334,20 @@ func fieldsOf(t reflect.Type) map[string][]int {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name != "" && name != "-" {
 			fields[name] = f.Index
+		}
+	}
+	return fields
+}
+
+// fieldValues returns the fields of a struct by their JSON names, with those of an Extended.
+func fieldValues(v reflect.Value) map[string]reflect.Value {
+	fields := make(map[string]reflect.Value)
+	for name, index := range fieldsOf(v.Type()) {
+		fields[name] = v.FieldByIndex(index)
+	}
+	if extended, ok := v.Addr().Interface().(Extended); ok {
+		for name, pointer := range extended.MoreFields() {
+			fields[name] = reflect.ValueOf(pointer).Elem()
 		}
 	}
 	return fields

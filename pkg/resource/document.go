@@ -11,6 +11,12 @@ import (
 // mistakes in the file.
 type Document struct{ decoder *decoder }
 
+// Extended is a struct in a Document that has more fields than it declares.
+type Extended interface {
+	// MoreFields returns pointers to their values, by name. ReadDocument calls it before it decodes the struct.
+	MoreFields() map[string]any
+}
+
 // ReadDocument decodes the first document into the struct that to points to, by the rules for
 // resources. Errors use file as the name of the file.
 func ReadDocument(file string, data []byte, to any) *Document {

@@ -17,12 +17,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/telemetry/logoutput"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
-	"github.com/hyperdapr/dapr/pkg/text/quantity"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -43,6 +43,9 @@ func (l LookupEnv) get(name string) string {
 // Options are the flags and environment variables of a sidecar. ParseOptions
 // sets the defaults.
 type Options struct {
+	// Values are the options that package sidecaroption defines.
+	sidecaroption.Values
+
 	AppID string
 	// Mode is ModeStandalone or ModeKubernetes.
 	Mode string
@@ -53,9 +56,6 @@ type Options struct {
 	AppPort           int
 	AppProtocol       string // http, https, h2c, grpc, grpcs
 	AppChannelAddress string
-	// AppMaxConcurrency is the number of calls that the app receives at the
-	// same time. Below 1 there is no limit.
-	AppMaxConcurrency int
 	AppAPIToken       string
 
 	HTTPPort        int
@@ -75,32 +75,17 @@ type Options struct {
 	MetricsPort       int
 	MetricsAddress    string
 	EnableMetrics     bool
-	EnableProfiling   bool
 	ProfilePort       int
 	UnixDomainSocket  string // directory; when set, the API listens there and not on ports
 	APIToken          string
-	AllowedOrigins    string
-	MaxBodySize       int64 // bytes; -1 means no limit
-	ReadBufferSize    int64 // bytes
 	DisableH2C        bool
 	EnableAPILogging  *bool // nil: the Configuration decides
 	ResourcesPaths    []string
 	ConfigPaths       []string
 	StrictComponents  bool
 	GracefulShutdown  time.Duration
-	BlockShutdown     time.Duration // 0 means not at all
-	AppHealthCheck    bool
-	AppHealthPath     string
 	AppHealthInterval time.Duration
 	AppHealthTimeout  time.Duration
-	// AppHealthThreshold is how many checks in a row must fail before the app
-	// is unhealthy.
-	AppHealthThreshold int
-	// BindingOptionsTimeout is how long the app may take to say which bindings it handles.
-	BindingOptionsTimeout time.Duration
-	// DisableInitEndpoints are endpoints of the app that the sidecar does not call at
-	// the start: "config" and "subscribe".
-	DisableInitEndpoints []string
 	// SecretRefresh is how often the secrets of open resources are read again. At 0 it depends on the
 	// store, and below 0 they are never read again.
 	SecretRefresh time.Duration
@@ -125,19 +110,11 @@ type Options struct {
 	// ControlPlaneAddress is the address of the operator in Kubernetes.
 	ControlPlaneAddress                            string
 	ControlPlaneTrustDomain, ControlPlaneNamespace string
-	JWTAudiences                                   []string
-	DisableBuiltinSecretStore                      bool
 
 	// PlacementAddresses and SchedulerAddresses are the HOST:PORT of the replicas of these services.
 	PlacementAddresses, SchedulerAddresses []string
 	// SchedulerStreams is the number of streams on which each scheduler sends firings.
 	SchedulerStreams int
-	// DisseminateTimeout limits a round in which placement moves actors.
-	DisseminateTimeout time.Duration
-	// WakeOnCall makes invocations and actor calls wake this app when it is scaled to zero.
-	WakeOnCall bool
-	// WakeTimeout is how long the sidecar holds a call until another app has woken. With 0, it holds none.
-	WakeTimeout time.Duration
 	// LocalService is the directory of the local service, which has placement and the scheduler unless a flag
 	// names them or turns them off. LocalStarter is where "dapr run" starts that service on request. It sets
 	// both, by environment variables.
@@ -146,9 +123,8 @@ type Options struct {
 	// Network has no flag. It is nil except in a simulation.
 	Network Network
 
-	LogLevel  slog.Level
-	LogAsJSON bool
-	LogFile   string // empty for the standard output
+	LogLevel slog.Level
+	LogFile  string // empty for the standard output
 
 	// PreStopSocket is where the sidecar waits for its preStop hook, or empty. The injector sets it, by an environment variable.
 	PreStopSocket string
@@ -177,8 +153,6 @@ type Options struct {
 	// placementOff and schedulerOff mean that the flag was given without an address.
 	placementOff, schedulerOff bool
 }
-
-const defaultBindingOptionsTimeout = 3 * time.Second
 
 // messageLimit is MaxBodySize for a single message, in bytes. Without a limit
 // it is the largest possible size.
@@ -224,18 +198,6 @@ func (p *port) Set(s string) error {
 	return nil
 }
 
-// size is a flag for a number of bytes, such as 4Mi.
-type size int64
-
-func (s *size) String() string { return strconv.FormatInt(int64(*s), 10) }
-func (*size) Type() string     { return "size" }
-
-func (s *size) Set(v string) error {
-	n, err := quantity.Parse(v)
-	*s = size(n)
-	return err
-}
-
 // ParseOptions reads the command line and the environment. An error names the
 // flag, its value and the fix.
 func ParseOptions(args []string, env LookupEnv) (*Options, error) {
@@ -254,26 +216,19 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	}
 	httpPort, grpcPort, profilePort, metricsPort := port(3500), port(50001), port(7777), port(9090)
 	var appPort, internalPort, publicPort, remotePort port
-	maxBody, readBuffer := size(defaults.MaxBodySize), size(4<<10)
-	var (
-		componentsPath, logLevel, listenAddresses        string
-		appSSL                                           bool
-		maxRequestMB, readBufferKB                       int
-		graceSeconds, healthInterval, healthTimeoutMilli int
-		apiLogging, strict                               bool
-		blockShutdown                                    time.Duration
-	)
+	var componentsPath, logLevel, listenAddresses string
+	var graceSeconds int
+	var strict bool
 
 	f := pflag.NewFlagSet("daprd", pflag.ContinueOnError)
 	f.Usage = func() {} // Main prints it
 	f.SortFlags = true
+	o.Define(f)
 	f.StringVar(&o.AppID, "app-id", "", "ID of the app (required)")
 	f.StringVar(&o.Mode, "mode", ModeStandalone, "standalone or kubernetes")
 	f.Var(&appPort, "app-port", "port that the app listens on; without one, the app receives no calls")
 	f.StringVar(&o.AppProtocol, "app-protocol", "http", "protocol of the app: grpc, grpcs, http, https, h2c")
 	f.StringVar(&o.AppChannelAddress, "app-channel-address", "127.0.0.1", "address that the app listens on")
-	f.IntVar(&o.AppMaxConcurrency, "app-max-concurrency", -1, "maximum number of concurrent calls to the app; -1 means no limit")
-	f.BoolVar(&appSSL, "app-ssl", false, "deprecated: use --app-protocol https or grpcs")
 	f.Var(&httpPort, "dapr-http-port", "port of the HTTP API")
 	f.Var(&grpcPort, "dapr-grpc-port", "port of the gRPC API")
 	f.Var(&internalPort, "dapr-internal-grpc-port", "port for calls from other sidecars; the default is a free port")
@@ -284,29 +239,13 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.Var(&remotePort, "dapr-remote-http-port", "second port of the HTTP API, on every address, which requires the token in DAPR_REMOTE_API_TOKEN; off by default")
 	f.StringVar(&listenAddresses, "dapr-listen-addresses", "", "addresses of the HTTP and gRPC APIs, separated by commas; the default is every address")
 	f.Var(&profilePort, "profile-port", "port of the profiling server")
-	f.BoolVar(&o.EnableProfiling, "enable-profiling", false, "serve profiles for pprof on the profiling port")
 	f.StringVar(&o.UnixDomainSocket, "unix-domain-socket", "", "directory for unix domain sockets, which replace the ports of the HTTP and gRPC APIs")
 	spelling.PathsVar(f, &o.ResourcesPaths, "resources-path", "directory with YAML files of resources; can be repeated")
 	f.StringVar(&componentsPath, "components-path", "", "deprecated: use --resources-path")
 	spelling.PathsVar(f, &o.ConfigPaths, "config", "Configuration file; can be repeated, and later files override earlier ones")
 	f.BoolVar(&strict, "strict-components", false, "exit if a component cannot be opened at startup, instead of retrying (default in Kubernetes)")
-	f.StringVar(&o.AllowedOrigins, "allowed-origins", "", "origins whose web pages may call the API (CORS), separated by commas; * means all")
-	f.Var(&maxBody, "max-body-size", "largest request body, such as 4Mi")
-	f.Var(&readBuffer, "read-buffer-size", "largest request header, such as 4Ki")
-	f.IntVar(&maxRequestMB, "dapr-http-max-request-size", defaults.MaxBodySize>>20, "deprecated: use --max-body-size (this flag is in MB)")
-	f.IntVar(&readBufferKB, "dapr-http-read-buffer-size", 4, "deprecated: use --read-buffer-size (this flag is in KB)")
 	f.IntVar(&graceSeconds, "dapr-graceful-shutdown-seconds", 5, "seconds that running calls may take to finish at shutdown")
-	f.DurationVar(&blockShutdown, "dapr-block-shutdown-duration", 0, "continue to serve for this time after a signal, or until the app is unhealthy")
-	f.BoolVar(&apiLogging, "enable-api-logging", false, "log every API call; the default comes from the Configuration")
-	f.BoolVar(&o.AppHealthCheck, "enable-app-health-check", false, "check the health of the app, and send it no calls while it is unhealthy")
-	f.StringVar(&o.AppHealthPath, "app-health-check-path", "/healthz", "path of the health check, for HTTP apps")
-	f.IntVar(&healthInterval, "app-health-probe-interval", defaults.AppHealthIntervalSeconds, "seconds between health checks")
-	f.IntVar(&healthTimeoutMilli, "app-health-probe-timeout", defaults.AppHealthTimeoutMillis, "milliseconds that a health check may take; must be less than the interval")
-	f.IntVar(&o.AppHealthThreshold, "app-health-threshold", defaults.AppHealthThreshold, "number of health checks in a row that must fail before the app is unhealthy")
-	f.StringSliceVar(&o.DisableInitEndpoints, "disable-init-endpoints", nil, "endpoints of the app that the sidecar does not call at startup: subscribe, config")
-	f.DurationVar(&o.BindingOptionsTimeout, "app-binding-options-timeout", defaultBindingOptionsTimeout, "how long the app may take to report which bindings it handles")
 	f.StringVar(&logLevel, "log-level", "info", "debug, info, warn, error or fatal")
-	f.BoolVar(&o.LogAsJSON, "log-as-json", false, "write logs as JSON")
 	o.logs.Define(f)
 	f.BoolVar(&o.EnableMetrics, "enable-metrics", true, "serve Prometheus metrics")
 	f.Var(&metricsPort, "metrics-port", "port of the metrics server")
@@ -322,8 +261,6 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.StringVar(&o.ControlPlaneAddress, "control-plane-address", "", "address of the operator in Kubernetes")
 	f.StringVar(&o.ControlPlaneTrustDomain, "control-plane-trust-domain", envOr(env, "DAPR_CONTROLPLANE_TRUST_DOMAIN", "localhost"), "trust domain of the control plane")
 	f.StringVar(&o.ControlPlaneNamespace, "control-plane-namespace", envOr(env, "DAPR_CONTROLPLANE_NAMESPACE", "default"), "namespace of the control plane")
-	f.StringSliceVar(&o.JWTAudiences, "sentry-request-jwt-audiences", nil, "audiences of the JWTs that the certificate authority issues")
-	f.BoolVar(&o.DisableBuiltinSecretStore, "disable-builtin-k8s-secret-store", false, "do not add the secret store named kubernetes")
 
 	f.DurationVar(&o.SecretRefresh, secretRefreshFlag, 0, "how often the secrets of components are read again; 0s means never; the default depends on the secret store")
 	f.Duration("hot-reload-reconcile-interval", 0, "no effect: the sidecar compares all resources after each change, and whenever it connects to the operator")
@@ -346,30 +283,28 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	o.ProfilePort, o.MetricsPort, o.metricsPortGiven = int(profilePort), int(metricsPort), given("metrics-port")
 	o.InternalAddress = strings.Trim(o.InternalAddress, "[]")
 	o.MetricsAddress = strings.Trim(o.MetricsAddress, "[]")
-	o.MaxBodySize, o.ReadBufferSize = int64(maxBody), int64(readBuffer)
-	o.BlockShutdown = blockShutdown
 	if o.BindingOptionsTimeout <= 0 {
-		o.BindingOptionsTimeout = defaultBindingOptionsTimeout
+		o.BindingOptionsTimeout = sidecaroption.DefaultBindingOptionsTimeout
 	}
 	o.GracefulShutdown = time.Duration(graceSeconds) * time.Second
 	o.graceIsDefault = graceSeconds < 0 || !given("dapr-graceful-shutdown-seconds")
 	if graceSeconds < 0 {
 		o.GracefulShutdown = 5 * time.Second
 	}
-	o.AppHealthInterval = time.Duration(cmp.Or(healthInterval, defaults.AppHealthIntervalSeconds)) * time.Second
+	o.AppHealthInterval = time.Duration(cmp.Or(o.AppHealthIntervalSeconds, defaults.AppHealthIntervalSeconds)) * time.Second
 	o.AppHealthThreshold = cmp.Or(o.AppHealthThreshold, defaults.AppHealthThreshold)
-	o.AppHealthTimeout = time.Duration(cmp.Or(healthTimeoutMilli, defaults.AppHealthTimeoutMillis)) * time.Millisecond
+	o.AppHealthTimeout = time.Duration(cmp.Or(o.AppHealthTimeoutMillis, defaults.AppHealthTimeoutMillis)) * time.Millisecond
 	for _, host := range spelling.List(listenAddresses) {
 		o.ListenAddresses = append(o.ListenAddresses, strings.Trim(host, "[]"))
 	}
-	if given("enable-api-logging") {
-		o.EnableAPILogging = &apiLogging
+	if given(sidecaroption.APILogging) {
+		o.EnableAPILogging = &o.APILogging
 	}
 	o.StrictComponents = strict
 	if !given("strict-components") {
 		o.StrictComponents = o.Mode == ModeKubernetes
 	}
-	o.deprecated(given, componentsPath, appSSL, maxRequestMB, readBufferKB)
+	o.deprecated(given, componentsPath)
 	o.readServices(services, given, env)
 	o.readWorkerPings(env)
 	if err := o.readRestartCheck(env); err != nil {
@@ -450,7 +385,7 @@ func (o *Options) readWorkerPings(env LookupEnv) {
 	}
 }
 
-func (o *Options) deprecated(given func(string) bool, componentsPath string, appSSL bool, maxRequestMB, readBufferKB int) {
+func (o *Options) deprecated(given func(string) bool, componentsPath string) {
 	warn := func(old, instead string) {
 		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --%s is deprecated: use %s", old, instead))
 	}
@@ -462,20 +397,20 @@ func (o *Options) deprecated(given func(string) bool, componentsPath string, app
 	}
 	if given("app-ssl") {
 		warn("app-ssl", "--app-protocol https or grpcs")
-		if appSSL && (o.AppProtocol == "http" || o.AppProtocol == "grpc") {
+		if o.AppSSL && (o.AppProtocol == "http" || o.AppProtocol == "grpc") {
 			o.AppProtocol += "s"
 		}
 	}
 	if given("dapr-http-max-request-size") {
 		warn("dapr-http-max-request-size", "--max-body-size")
 		if !given("max-body-size") {
-			o.MaxBodySize = int64(maxRequestMB) << 20
+			o.MaxBodySize = int64(o.MaxRequestMB) << 20
 		}
 	}
 	if given("dapr-http-read-buffer-size") {
 		warn("dapr-http-read-buffer-size", "--read-buffer-size")
 		if !given("read-buffer-size") {
-			o.ReadBufferSize = int64(readBufferKB) << 10
+			o.ReadBufferSize = int64(o.ReadBufferKB) << 10
 		}
 	}
 }

@@ -4,13 +4,12 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
-	"github.com/hyperdapr/dapr/pkg/runtime/workload"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -19,8 +18,6 @@ const (
 	schedulerFlag, schedulerPort = "scheduler-host-address", "50006"
 	// maxSchedulerStreams limits --scheduler-job-streams.
 	maxSchedulerStreams = 100
-	// defaultDisseminateTimeout is the default of --actors-disseminate-timeout.
-	defaultDisseminateTimeout = 30 * time.Second
 )
 
 // serviceFlags are the flags that say where placement and the scheduler are, as they were given.
@@ -36,10 +33,7 @@ func (o *Options) addServiceFlags(f *pflag.FlagSet) *serviceFlags {
 	f.StringVar(&s.actors, "actors-service", "", "placement:ADDRESSES, in place of --"+placementFlag)
 	f.StringVar(&s.reminders, "reminders-service", "", "scheduler:ADDRESSES, in place of --"+schedulerFlag)
 	f.IntVar(&o.SchedulerStreams, "scheduler-job-streams", schedulerclient.DefaultStreams, "number of streams on which each scheduler sends jobs and reminders")
-	f.DurationVar(&o.DisseminateTimeout, "actors-disseminate-timeout", defaultDisseminateTimeout, "how long placement may take to move actors")
 	f.Duration("actors-placement-startup-timeout", 0, "no effect: the sidecar connects to placement at once, and never waits for the scheduler to offer it")
-	f.BoolVar(&o.WakeOnCall, "wake-on-call", false, "invocations and actor calls wake this app when it is scaled to zero")
-	f.DurationVar(&o.WakeTimeout, "wake-timeout", workload.DefaultWakeTimeout, "how long a call waits for an app that is scaled to zero to wake; with 0, the call fails without waking the app")
 	return s
 }
 
@@ -67,11 +61,11 @@ func (o *Options) readServices(s *serviceFlags, given func(string) bool, env Loo
 	}
 	if o.DisseminateTimeout <= 0 {
 		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --actors-disseminate-timeout %s has no effect: use a time above zero, such as 30s", o.DisseminateTimeout))
-		o.DisseminateTimeout = defaultDisseminateTimeout
+		o.DisseminateTimeout = sidecaroption.DefaultDisseminateTimeout
 	}
 	if o.WakeTimeout < 0 {
 		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --wake-timeout %s has no effect: use a time such as 60s, or 0 to hold no calls", o.WakeTimeout))
-		o.WakeTimeout = workload.DefaultWakeTimeout
+		o.WakeTimeout = sidecaroption.DefaultWakeTimeout
 	}
 	if why := o.whyNoScheduler(); o.WakeOnCall && why != "" {
 		o.Warnings = append(o.Warnings, "flag --wake-on-call has no effect, because "+why)

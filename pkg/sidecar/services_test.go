@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 func TestAddressesOfServices(t *testing.T) {
@@ -43,7 +44,7 @@ func TestAddressesOfServices(t *testing.T) {
 		require.Len(t, o.Warnings, 1)
 		require.Contains(t, o.Warnings[0], strings.Replace(flag, "=", " ", 1)+" has no effect")
 		require.Equal(t, 3, o.SchedulerStreams)
-		require.Equal(t, defaultDisseminateTimeout, o.DisseminateTimeout)
+		require.Equal(t, sidecaroption.DefaultDisseminateTimeout, o.DisseminateTimeout)
 	}
 }
 

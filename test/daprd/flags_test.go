@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -140,6 +141,9 @@ func TestHelpListsEveryFlag(t *testing.T) {
 	known["strict-components"], known["disable-direct-connections"] = true, true // only this implementation has them
 	known["secret-refresh-interval"], known["pre-stop"], known["state-transfer"] = true, true, true
 	known["dapr-remote-http-port"] = true
+	for _, o := range sidecaroption.In(sidecaroption.Everywhere) {
+		known[o.Flag] = true
+	}
 	for line := range strings.Lines(help) {
 		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "--"); ok {
 			name, _, _ = strings.Cut(name, " ")

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 func (m *machine) sourceFile(name string) string {
@@ -63,6 +65,9 @@ func fields(m *machine) (all []string) {
 	}
 	for _, name := range regexp.MustCompile(`Type: +"([^"]+)"`).FindAllStringSubmatch(m.sourceFile("pkg/resource/catalog/components.go"), -1) {
 		all = append(all, "component type: "+name[1])
+	}
+	for _, o := range sidecaroption.In(sidecaroption.RunFile) { // The table stands in for the tags of these fields.
+		all = append(all, "JSON tag: "+sidecaroption.Field(o.Flag))
 	}
 	for _, name := range m.jsonTags() {
 		all = append(all, "JSON tag: "+name)

@@ -3,13 +3,10 @@ package inject
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-
-	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 )
 
 // Prefix begins the key of every annotation.
@@ -28,6 +25,8 @@ type Annotation struct {
 	OneOf []string
 	// About describes the annotation in one line.
 	About string
+	// NeedsCluster says that Flag works only in a pod, because it needs a certificate, an autoscaler or a volume.
+	NeedsCluster bool
 
 	read   reader // nil: the annotation does not change the sidecar's container
 	blank  bool   // an empty value has a meaning
@@ -69,9 +68,9 @@ func (a *Annotation) Check(value string) error {
 	return a.read(&Config{}, value)
 }
 
-// table declares all annotations. The documentation is generated from it, and a test compares
-// it with the sidecar's flags.
-var table = []Annotation{
+// table has all annotations: those that the injector interprets, which are declared here, and those that it only passes
+// on. The documentation is generated from it, and a test compares it with the sidecar's flags.
+var table = withOptions([]Annotation{
 	{
 		Name: "enabled", Default: "false",
 		About: "add the sidecar to the pod",
@@ -102,16 +101,6 @@ var table = []Annotation{
 		read:  into(trimmed, func(c *Config) *string { return &c.AppProtocol }),
 	},
 	{
-		Name: "app-ssl", Default: "false", Flag: "--app-ssl",
-		About: "the app speaks TLS (deprecated: app-protocol https or grpcs)",
-		read:  into(truth, func(c *Config) *bool { return &c.AppSSL }),
-	},
-	{
-		Name: "app-max-concurrency", Flag: "--app-max-concurrency",
-		About: "the maximum number of concurrent calls to the app; -1: no limit",
-		read:  into(maybe(anyInt), func(c *Config) **int32 { return &c.AppMaxConcurrency }),
-	},
-	{
 		Name: "app-channel-address", Flag: "--app-channel-address",
 		About: "the address the app listens on, if it is not 127.0.0.1",
 		read:  into(trimmed, func(c *Config) *string { return &c.AppChannelAddress }),
@@ -126,31 +115,6 @@ var table = []Annotation{
 		About: "name of a Secret; the app must send its key `token` with every call",
 		read:  into(trimmed, func(c *Config) *string { return &c.APITokenSecret }),
 	},
-	{
-		Name: "enable-app-health-check", Default: "false", Flag: "--enable-app-health-check",
-		About: "probe the app, and stop calls while it is unhealthy",
-		read:  into(truth, func(c *Config) *bool { return &c.AppHealthCheck }),
-	},
-	{
-		Name: "app-health-check-path", Default: "/healthz", Flag: "--app-health-check-path",
-		About: "the path of the probe, for HTTP apps",
-		read:  into(text, func(c *Config) *string { return &c.AppHealthPath }),
-	},
-	{
-		Name: "app-health-probe-interval", Default: strconv.Itoa(defaults.AppHealthIntervalSeconds), Flag: "--app-health-probe-interval",
-		About: "seconds between probes of the app",
-		read:  into(positive, func(c *Config) *int32 { return &c.AppHealthInterval }),
-	},
-	{
-		Name: "app-health-probe-timeout", Default: strconv.Itoa(defaults.AppHealthTimeoutMillis), Flag: "--app-health-probe-timeout",
-		About: "milliseconds that a probe of the app may take",
-		read:  into(positive, func(c *Config) *int32 { return &c.AppHealthTimeout }),
-	},
-	{
-		Name: "app-health-threshold", Default: strconv.Itoa(defaults.AppHealthThreshold), Flag: "--app-health-threshold",
-		About: "failed probes in a row that make the app unhealthy",
-		read:  into(positive, func(c *Config) *int32 { return &c.AppHealthThreshold }),
-	},
 
 	// The sidecar.
 	{
@@ -163,21 +127,6 @@ var table = []Annotation{
 		OneOf: []string{"debug", "info", "warn", "warning", "error", "fatal"},
 		About: "the lowest level of log lines",
 		read:  into(trimmed, func(c *Config) *string { return &c.LogLevel }),
-	},
-	{
-		Name: "log-as-json", Default: "false", Flag: "--log-as-json",
-		About: "log as JSON",
-		read:  into(truth, func(c *Config) *bool { return &c.LogAsJSON }),
-	},
-	{
-		Name: "enable-api-logging", Flag: "--enable-api-logging",
-		About: "log every API call; without the annotation the Configuration decides",
-		read:  into(maybe(truth), func(c *Config) **bool { return &c.APILogging }),
-	},
-	{
-		Name: "enable-profiling", Default: "false", Flag: "--enable-profiling",
-		About: "serve Go profiles",
-		read:  into(truth, func(c *Config) *bool { return &c.Profiling }),
 	},
 	{
 		Name: "enable-metrics", Default: "true", Flag: "--enable-metrics",
@@ -215,26 +164,6 @@ var table = []Annotation{
 		read:  into(trimmed, func(c *Config) *string { return &c.ListenAddresses }),
 	},
 	{
-		Name: "http-max-request-size", Flag: "--dapr-http-max-request-size",
-		About: "the largest request body, in MB (deprecated: max-body-size)",
-		read:  into(maybe(anyInt), func(c *Config) **int32 { return &c.HTTPMaxRequestSize }),
-	},
-	{
-		Name: "max-body-size", Flag: "--max-body-size",
-		About: "the largest request body, such as 16Mi",
-		read:  into(size, func(c *Config) *string { return &c.MaxBodySize }),
-	},
-	{
-		Name: "http-read-buffer-size", Flag: "--dapr-http-read-buffer-size",
-		About: "the largest request header, in KB (deprecated: read-buffer-size)",
-		read:  into(maybe(anyInt), func(c *Config) **int32 { return &c.HTTPReadBufferSize }),
-	},
-	{
-		Name: "read-buffer-size", Flag: "--read-buffer-size",
-		About: "the largest request header, such as 8Ki",
-		read:  into(size, func(c *Config) *string { return &c.ReadBufferSize }),
-	},
-	{
 		Name:  "http-stream-request-body",
 		About: "no effect: request bodies are always streamed",
 	},
@@ -244,39 +173,9 @@ var table = []Annotation{
 		read:  into(anyInt, func(c *Config) *int32 { return &c.GracefulShutdownSeconds }),
 	},
 	{
-		Name: "block-shutdown-duration", Flag: "--dapr-block-shutdown-duration",
-		About: "after the signal to stop, serve for this time or until the app is unhealthy",
-		read:  into(duration, func(c *Config) *string { return &c.BlockShutdownDuration }),
-	},
-	{
-		Name: "disable-builtin-k8s-secret-store", Default: "false", Flag: "--disable-builtin-k8s-secret-store",
-		About: "do not create the secret store `kubernetes`",
-		read:  into(truth, func(c *Config) *bool { return &c.DisableSecretStore }),
-	},
-	{
-		Name: "disable-init-endpoints", Flag: "--disable-init-endpoints",
-		About: "endpoints that the sidecar does not call at the start: `config`, `subscribe`",
-		read:  into(trimmed, func(c *Config) *string { return &c.DisableInitEndpoints }),
-	},
-	{
-		Name: "app-binding-options-timeout", Flag: "--app-binding-options-timeout",
-		About: "how long the app may take to report which bindings it handles",
-		read:  into(duration, func(c *Config) *string { return &c.BindingOptionsTimeout }),
-	},
-	{
-		Name: "sentry-request-jwt-audiences", Flag: "--sentry-request-jwt-audiences",
-		About: "request JWTs for these audiences, separated by commas",
-		read:  into(trimmed, func(c *Config) *string { return &c.SentryJWTAudiences }),
-	},
-	{
 		Name: "placement-host-address", Flag: "--placement-host-address", blank: true,
 		About: "the address of placement; empty: no actors; without the annotation: the control plane's placement",
 		read:  into(maybe(trimmed), func(c *Config) **string { return &c.PlacementAddress }),
-	},
-	{
-		Name: "actors-disseminate-timeout", Flag: "--actors-disseminate-timeout",
-		About: "how long new placement tables may take to reach all sidecars",
-		read:  into(duration, func(c *Config) *string { return &c.ActorsDisseminateTimeout }),
 	},
 	{
 		Name:  "actors-placement-startup-timeout",
@@ -288,17 +187,7 @@ var table = []Annotation{
 		read:  into(maybe(trimmed), func(c *Config) **string { return &c.SchedulerAddress }),
 	},
 	{
-		Name: "wake-on-call", Default: "false", Flag: "--wake-on-call",
-		About: "invocations and actor calls wake this app when it is scaled to zero; the app must have run once with this annotation",
-		read:  into(truth, func(c *Config) *bool { return &c.WakeOnCall }),
-	},
-	{
-		Name: "wake-timeout", Flag: "--wake-timeout",
-		About: "how long a call from this app waits for an app that is scaled to zero to wake; with 0, the call fails without waking the app",
-		read:  into(duration, func(c *Config) *string { return &c.WakeTimeout }),
-	},
-	{
-		Name: "unix-domain-socket-path", Flag: "--unix-domain-socket",
+		Name: "unix-domain-socket-path", Flag: "--unix-domain-socket", NeedsCluster: true,
 		About: "a directory in the app's containers; the APIs listen on unix sockets there instead of ports",
 		read:  into(dir, func(c *Config) *string { return &c.UnixDomainSocketPath }),
 	},
@@ -425,4 +314,4 @@ var table = []Annotation{
 		Name:  "control-plane",
 		About: "on pods of the control plane: the name of the service",
 	},
-}
+})

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 // samples are values that differ from the default. The second string is the sidecar's argument, if it
@@ -65,6 +67,9 @@ func TestEveryFlagOfTheTableReachesTheSidecar(t *testing.T) {
 		}
 		t.Run(a.Name, func(t *testing.T) {
 			sample, ok := samples[a.Name]
+			if !ok && slices.ContainsFunc(podOptions, func(o sidecaroption.Option) bool { return o.Annotation() == a.Name }) {
+				return // TestAnOptionReachesEachOfItsPlaces has a sample of each kind.
+			}
 			require.True(t, ok, "add a sample")
 			annotations := map[string]string{"enabled": "true", "app-id": "app", a.Name: sample[0]}
 			if other := also[a.Name]; other != "" {

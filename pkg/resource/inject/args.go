@@ -2,7 +2,6 @@ package inject
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -27,12 +26,6 @@ func (a *arguments) value(name string, v any) { *a = append(*a, name, fmt.Sprint
 func (a *arguments) text(name, v string) {
 	if v != "" {
 		a.value(name, v)
-	}
-}
-
-func (a *arguments) number(name string, v *int32) {
-	if v != nil {
-		a.value(name, *v)
 	}
 }
 
@@ -69,37 +62,12 @@ func (c *Config) args(s *Settings) []string {
 	a.text("--config", c.Configuration)
 	a.text("--app-channel-address", c.AppChannelAddress)
 	c.actorArgs(&a, s)
-	a.text("--sentry-request-jwt-audiences", c.SentryJWTAudiences)
-	if c.APILogging != nil {
-		a.flag("--enable-api-logging=" + strconv.FormatBool(*c.APILogging))
-	}
-	a.when(c.DisableSecretStore, "--disable-builtin-k8s-secret-store")
-	if c.AppHealthCheck {
-		a.flag("--enable-app-health-check")
-		a.value("--app-health-check-path", c.AppHealthPath)
-		a.value("--app-health-probe-interval", c.AppHealthInterval)
-		a.value("--app-health-probe-timeout", c.AppHealthTimeout)
-		a.value("--app-health-threshold", c.AppHealthThreshold)
-	}
-	a.when(c.LogAsJSON, "--log-as-json")
-	a.when(c.Profiling, "--enable-profiling")
 	a.when(s.MTLS, "--enable-mtls")
-	a.when(c.AppSSL, "--app-ssl")
-	a.number("--app-max-concurrency", c.AppMaxConcurrency)
-	a.number("--dapr-http-max-request-size", c.HTTPMaxRequestSize)
-	a.text("--max-body-size", c.MaxBodySize)
-	a.number("--dapr-http-read-buffer-size", c.HTTPReadBufferSize)
-	a.text("--read-buffer-size", c.ReadBufferSize)
+	a.options(c.Options)
 	if c.UnixDomainSocketPath != "" {
 		a.value("--unix-domain-socket", socketDir)
 	}
-	a.text("--dapr-block-shutdown-duration", c.BlockShutdownDuration)
-	a.text("--actors-disseminate-timeout", c.ActorsDisseminateTimeout)
-	a.text("--app-binding-options-timeout", c.BindingOptionsTimeout)
 	a.text("--scheduler-host-address", c.schedulerAddress(s))
-	a.when(c.WakeOnCall, "--wake-on-call")
-	a.text("--wake-timeout", c.WakeTimeout)
-	a.text("--disable-init-endpoints", c.DisableInitEndpoints)
 	return a
 }
 

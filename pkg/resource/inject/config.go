@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
@@ -23,23 +24,15 @@ type Config struct {
 	AppID             string
 	AppPort           int32 // 0: the app receives no calls
 	AppProtocol       string
-	AppSSL            bool
-	AppMaxConcurrency *int32
 	AppChannelAddress string
 	AppTokenSecret    string
 	APITokenSecret    string
 
-	AppHealthCheck     bool
-	AppHealthPath      string
-	AppHealthInterval  int32 // seconds
-	AppHealthTimeout   int32 // milliseconds
-	AppHealthThreshold int32
+	// Options are those that the sidecar gets as they are.
+	Options sidecaroption.Texts
 
 	Configuration             string
 	LogLevel                  string
-	LogAsJSON                 bool
-	APILogging                *bool
-	Profiling                 bool
 	EnableMetrics             bool
 	MetricsPort               int32
 	EnableDebug               bool
@@ -47,21 +40,9 @@ type Config struct {
 	GRPCPort                  int32
 	InternalGRPCPort          int32
 	ListenAddresses           string
-	HTTPMaxRequestSize        *int32 // MB
-	MaxBodySize               string
-	HTTPReadBufferSize        *int32 // KB
-	ReadBufferSize            string
 	GracefulShutdownSeconds   int32
-	BlockShutdownDuration     string
-	DisableSecretStore        bool
-	DisableInitEndpoints      string
-	BindingOptionsTimeout     string
-	SentryJWTAudiences        string
 	PlacementAddress          *string // empty: no placement
 	SchedulerAddress          *string // empty: no scheduler
-	ActorsDisseminateTimeout  string
-	WakeOnCall                bool
-	WakeTimeout               string
 	UnixDomainSocketPath      string
 	PluggableComponents       []string
 	ComponentsSocketsFolder   string

@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	// DefaultWakeTimeout is the default of --wake-timeout. It is enough for a pod to start, and for the DNS of a
-	// cluster to forget that the app had none.
-	DefaultWakeTimeout = time.Minute
 	// maxHeld limits the calls that a sidecar holds.
 	maxHeld = 1000
 	// maxApps limits the apps for which it reports holds.

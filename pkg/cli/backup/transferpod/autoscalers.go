@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 // These annotations pause KEDA: at the current number of replicas, or at a given one.
@@ -89,7 +90,7 @@ func (s *writerSearch) target(kind, name string) (trial.Workload, bool) {
 // addScaledObject also covers dapr.io/wake-on-call, because a call wakes an app only through KEDA.
 func (s *writerSearch) addScaledObject(name string, target trial.Workload) {
 	described := "the ScaledObject " + name
-	if config, _ := inject.Read(target.Pod.Annotations); config.WakeOnCall {
+	if config, _ := inject.Read(target.Pod.Annotations); config.Options.IsOn(sidecaroption.WakeOnCall) {
 		described += " (any call wakes the app)"
 	}
 	s.add(described, "annotate --overwrite", "scaledobject/"+name, pausedReplicas+"=0")

@@ -16,26 +16,24 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
-// settings are the flags that become annotations. Package inject describes the
-// annotations. A number of -1 means that the annotation is not written.
-var settings = []struct {
+// setting is a flag that becomes an annotation. Package inject describes the annotations.
+type setting struct {
 	flag, shorthand, annotation string
-	value                       any // the default: string, int or bool
-}{
+	value                       any // the default: string, int or bool. With -1, the annotation is not written.
+}
+
+var settings = withOptions([]setting{
 	{"app-id", "a", "app-id", ""},
 	{"app-port", "p", "app-port", -1},
 	{"app-protocol", "", "app-protocol", ""},
-	{"app-ssl", "", "app-ssl", false},
-	{"app-max-concurrency", "", "app-max-concurrency", -1},
 	{"app-token-secret", "", "app-token-secret", ""},
 	{"api-token-secret", "", "api-token-secret", ""},
 	{"config", "c", "config", ""},
 	{"log-level", "", "log-level", ""},
-	{"log-as-json", "", "log-as-json", false},
-	{"enable-api-logging", "", "enable-api-logging", false},
 	{"enable-profile", "", "enable-profiling", false},
 	{"enable-metrics", "", "enable-metrics", false},
 	{"metrics-port", "", "metrics-port", -1},
@@ -45,7 +43,6 @@ var settings = []struct {
 	{"read-buffer-size", "", "read-buffer-size", "4Ki"},
 	{"http-stream-request-body", "", "http-stream-request-body", false},
 	{"graceful-shutdown-seconds", "", "graceful-shutdown-seconds", -1},
-	{"disable-builtin-k8s-secret-store", "", "disable-builtin-k8s-secret-store", false},
 	{"placement-host-address", "", "placement-host-address", ""},
 	{"unix-domain-socket-path", "", "unix-domain-socket-path", ""},
 	{"dapr-image", "", "sidecar-image", ""},
@@ -64,6 +61,21 @@ var settings = []struct {
 	{"readiness-probe-timeout", "", "sidecar-readiness-probe-timeout-seconds", -1},
 	{"readiness-probe-period", "", "sidecar-readiness-probe-period-seconds", -1},
 	{"readiness-probe-threshold", "", "sidecar-readiness-probe-threshold", -1},
+})
+
+// withOptions adds the flags that package sidecaroption defines.
+func withOptions(all []setting) []setting {
+	for _, o := range sidecaroption.In(sidecaroption.Annotate) {
+		s := setting{flag: o.Annotation(), annotation: o.Annotation(), value: ""}
+		switch o.Kind {
+		case sidecaroption.Switch:
+			s.value = false
+		case sidecaroption.Number, sidecaroption.Count:
+			s.value = -1
+		}
+		all = append(all, s)
+	}
+	return all
 }
 
 type annotateOptions struct {

@@ -1,6 +1,7 @@
 package annotate
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,6 +92,9 @@ func TestAnnotate(t *testing.T) {
 			golden.Equal(t, name+".yaml", out)
 			if name == "all" {
 				for _, s := range settings {
+					if slices.Contains(withOptions(nil), s) {
+						continue // TestAnOptionReachesEachOfItsPlaces tries each of these.
+					}
 					require.Contains(t, out, "\n        "+inject.Prefix+s.annotation+": ", "--%s", s.flag)
 				}
 			}

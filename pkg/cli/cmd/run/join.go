@@ -57,9 +57,8 @@ func pointlessWithJoin(name string) string {
 		return "the app uses the services of the cluster"
 	case "dapr-listen-addresses", "allowed-origins", "unix-domain-socket":
 		return "the Dapr API acts in the cluster, so it has only ports for the programs of this machine"
-	case "app-max-concurrency", "enable-app-health-check", "app-health-check-path", "app-health-probe-interval", "app-health-probe-timeout",
-		"app-health-threshold", "dapr-internal-grpc-port", "metrics-port", "enable-profiling", "profile-port", "max-body-size",
-		"read-buffer-size", "log-level", "enable-api-logging":
+	}
+	if isSidecarFlag(name) || slices.Contains([]string{"dapr-internal-grpc-port", "metrics-port", "profile-port", "log-level"}, name) {
 		return "the sidecar runs in the cluster, with the settings of its pod"
 	}
 	return ""

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/digest"
-	"github.com/hyperdapr/dapr/pkg/resource/defaults"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -151,8 +151,9 @@ page "Joining a cluster" in the documentation.`,
 			opts.run.Command = args
 			opts.run.Env = f.Env
 			opts.run.LogAsJSON = f.LogAsJSON
+			opts.run.Sidecar = sidecarOptions(cmd.Flags())
 			opts.run.NoLocalRedis = !opts.localRedis
-			opts.fullLog = cmd.Flags().Changed("log-level") || opts.run.EnableAPILogging
+			opts.fullLog = cmd.Flags().Changed("log-level") || opts.run.Sidecar.IsOn(sidecaroption.APILogging)
 			opts.dashboardGiven = cmd.Flags().Changed(dashboardFlag)
 			opts.arguments = arguments(cmd, args)
 			if err := opts.checkJoin(cmd); err != nil {
@@ -187,6 +188,7 @@ page "Joining a cluster" in the documentation.`,
 		},
 	}
 	addFlags(cmd, opts)
+	addSidecarFlags(cmd.Flags())
 	addJoinFlags(cmd, &opts.join)
 	cmdutil.ClusterFlags(cmd, f)
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
@@ -211,26 +213,14 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.IntVarP(&o.AppPort, "app-port", "p", -1, "Port that the app listens on; -1 if it listens on none")
 	cmdutil.EnumVar(cmd, &o.AppProtocol, "app-protocol", "P", "http", "Protocol of the app", runner.AppProtocols()...)
 	flags.StringVar(&o.AppChannelAddress, "app-channel-address", "127.0.0.1", "Address that the app listens on")
-	flags.IntVar(&o.AppMaxConcurrency, "app-max-concurrency", -1, "Maximum number of concurrent calls to the app; -1 means no limit")
 	flags.BoolVar(&o.AppSSL, "app-ssl", false, "Deprecated: use --app-protocol https or grpcs")
-
-	flags.BoolVar(&o.EnableAppHealthCheck, "enable-app-health-check", false, "Check the health of the app, and send it no calls while it is unhealthy")
-	flags.StringVar(&o.AppHealthCheckPath, "app-health-check-path", "", "Path of the health check of HTTP apps (default /healthz)")
-	flags.IntVar(&o.AppHealthProbeInterval, "app-health-probe-interval", 0,
-		fmt.Sprintf("Seconds between health checks (default %d)", defaults.AppHealthIntervalSeconds))
-	flags.IntVar(&o.AppHealthProbeTimeout, "app-health-probe-timeout", 0,
-		fmt.Sprintf("Timeout of a health check in milliseconds (default %d)", defaults.AppHealthTimeoutMillis))
-	flags.IntVar(&o.AppHealthThreshold, "app-health-threshold", 0,
-		fmt.Sprintf("Failed health checks in a row until the app is unhealthy (default %d)", defaults.AppHealthThreshold))
 
 	flags.IntVarP(&o.HTTPPort, "dapr-http-port", "H", -1, "Port of the sidecar's HTTP API; -1 chooses a free port")
 	flags.IntVarP(&o.GRPCPort, "dapr-grpc-port", "G", -1, "Port of the sidecar's gRPC API; -1 chooses a free port")
 	flags.IntVarP(&o.InternalGRPCPort, "dapr-internal-grpc-port", "I", -1, "Port for calls from other sidecars; -1 chooses a free port")
 	flags.IntVarP(&o.MetricsPort, "metrics-port", "M", -1, "Port of the sidecar's metrics; -1 chooses a free port")
-	flags.BoolVar(&o.EnableProfiling, "enable-profiling", false, "Serve profiles (pprof) of the sidecar")
 	flags.IntVar(&o.ProfilePort, "profile-port", -1, "Port of the profiling server; -1 chooses a free port")
 	flags.StringVar(&o.ListenAddresses, "dapr-listen-addresses", "", "Addresses on which the sidecar listens, separated by commas (default: only this machine)")
-	flags.StringVar(&o.AllowedOrigins, "allowed-origins", "", "Websites that may call the sidecar from a browser, separated by commas, such as http://localhost:8080")
 	flags.StringVarP(&o.UnixDomainSocket, "unix-domain-socket", "u", "", "Directory for Unix domain sockets, which the APIs use instead of ports")
 
 	flags.StringVarP(&o.Config, "config", "c", "", "File with the Configuration (default: ~/.dapr/config.yaml)")
@@ -240,10 +230,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of a placement service to use instead of the built-in one, separated by commas; empty turns actors off")
 	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of a scheduler to use instead of the built-in one, separated by commas; empty turns jobs and reminders off")
 
-	flags.StringVar(&o.MaxBodySize, "max-body-size", defaults.MaxBodySizeText(), "Maximum size of a request body")
-	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Maximum size of the request headers")
 	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
-	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")
 	flags.BoolVar(&opts.rawApp, rawAppFlag, false, "Pass the output of the app through unchanged, without a prefix")
 	spelling.PathsVar(flags, &o.Watch, "watch", "File or directory whose changes restart the app; repeatable")
 	flags.StringSliceVar(&o.WatchIgnore, watchIgnoreFlag, nil, "Pattern of watched files to ignore, as in .gitignore; repeatable")

@@ -9,13 +9,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 func TestFlags(t *testing.T) {
 	defaults := runner.RunOptions{
-		AppPort: -1, AppProtocol: "http", AppChannelAddress: "127.0.0.1", AppMaxConcurrency: -1,
+		AppPort: -1, AppProtocol: "http", AppChannelAddress: "127.0.0.1",
 		HTTPPort: -1, GRPCPort: -1, InternalGRPCPort: -1, MetricsPort: -1, ProfilePort: -1,
-		MaxBodySize: "4Mi", ReadBufferSize: "4Ki", LogLevel: "info",
+		Sidecar: sidecaroption.Texts{"app-max-concurrency": "-1", "max-body-size": "4Mi", "read-buffer-size": "4Ki"}, LogLevel: "info",
 		Command: []string{}, Env: []string{"A=1"},
 	}
 	tests := map[string]struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -82,7 +83,7 @@ func (r *resources) mockApp(app *runner.RunOptions) (err error) {
 	app.AppProtocol = protocol
 	app.AppSSL = false
 	app.AppChannelAddress = ""
-	app.EnableAppHealthCheck = false
+	app.Sidecar = app.Sidecar.With(sidecaroption.AppHealthCheck, "")
 	app.Isolation.Env = append(app.Isolation.Env, "APP_API_TOKEN="+r.mocks.Token)
 	// A mock records and answers single events.
 	for _, s := range resource.Select[*resource.Subscription](r.byApp[app.AppID]) {

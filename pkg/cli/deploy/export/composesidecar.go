@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 const (
@@ -29,8 +30,6 @@ var (
 		"sidecar-image", "env", "env-from-secret", "volume-mounts", "sidecar-seccomp-profile-type",
 		"sidecar-cpu-request", "sidecar-cpu-limit", "sidecar-memory-request", "sidecar-memory-limit",
 	}
-	// clusterFlags are the annotations whose flags need a certificate, an autoscaler or a volume of the pod.
-	clusterFlags = []string{"sentry-request-jwt-audiences", "wake-on-call", "unix-domain-socket-path"}
 )
 
 // readAnnotations refuses each annotation that would have no effect, so also one that the injector learns later.
@@ -41,7 +40,7 @@ func (t *translator) readAnnotations(p pod) *inject.Config {
 	}
 	for _, a := range inject.Annotations() {
 		value := p.annotations[inject.Prefix+a.Name]
-		hasEffect := a.Flag != "" && !slices.Contains(clusterFlags, a.Name) || slices.Contains(translatedAnnotations, a.Name)
+		hasEffect := a.Flag != "" && !a.NeedsCluster || slices.Contains(translatedAnnotations, a.Name)
 		if value != "" && value != a.Default && !hasEffect {
 			t.refuse("the annotation %s%s of the app %s needs Kubernetes: %s", inject.Prefix, a.Name, p.appID, orOverride)
 		}
@@ -68,7 +67,7 @@ func (t *translator) sidecar(p pod) tree {
 	if c.SeccompProfile == corev1.SeccompProfileTypeUnconfined {
 		sidecar["security_opt"] = []string{noSeccomp}
 	}
-	block, _ := time.ParseDuration(c.BlockShutdownDuration) // it is valid or empty
+	block, _ := time.ParseDuration(c.Options[sidecaroption.BlockShutdown]) // it is valid or empty
 	if longer := block + time.Duration(max(c.GracefulShutdownSeconds, 0))*time.Second; longer > 0 {
 		sidecar["stop_grace_period"] = (stopGrace + longer).String()
 	}

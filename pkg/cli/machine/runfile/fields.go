@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/text/envfile"
 )
 
@@ -35,30 +36,22 @@ type content struct {
 // shared has the fields that can be set for one app or, in the section "common", for all apps.
 // Pointers distinguish a missing value from an empty one.
 type shared struct {
-	ConfigFilePath         string            `json:"configFilePath"`
-	ResourcesPath          string            `json:"resourcesPath"` // deprecated
-	ResourcesPaths         list              `json:"resourcesPaths"`
-	RuntimePath            string            `json:"runtimePath"`
-	Env                    map[string]string `json:"env"`
-	EnvFile                list              `json:"envFile"`
-	AppProtocol            string            `json:"appProtocol"`
-	AppMaxConcurrency      int               `json:"appMaxConcurrency"`
-	AppSSL                 *bool             `json:"appSSL"`
-	EnableAppHealthCheck   *bool             `json:"enableAppHealthCheck"`
-	AppHealthCheckPath     string            `json:"appHealthCheckPath"`
-	AppHealthProbeInterval int               `json:"appHealthProbeInterval"`
-	AppHealthProbeTimeout  int               `json:"appHealthProbeTimeout"`
-	AppHealthThreshold     int               `json:"appHealthThreshold"`
-	APIListenAddresses     string            `json:"apiListenAddresses"`
-	PlacementHostAddress   *string           `json:"placementHostAddress"`
-	SchedulerHostAddress   *string           `json:"schedulerHostAddress"`
-	MaxBodySize            string            `json:"maxBodySize"`
-	ReadBufferSize         string            `json:"readBufferSize"`
-	EnableProfiling        *bool             `json:"enableProfiling"`
-	EnableAPILogging       *bool             `json:"enableApiLogging"`
-	LogLevel               string            `json:"logLevel"`
-	DaprdLogDestination    string            `json:"daprdLogDestination"`
-	AppLogDestination      string            `json:"appLogDestination"`
+	ConfigFilePath       string            `json:"configFilePath"`
+	ResourcesPath        string            `json:"resourcesPath"` // deprecated
+	ResourcesPaths       list              `json:"resourcesPaths"`
+	RuntimePath          string            `json:"runtimePath"`
+	Env                  map[string]string `json:"env"`
+	EnvFile              list              `json:"envFile"`
+	AppProtocol          string            `json:"appProtocol"`
+	AppSSL               *bool             `json:"appSSL"`
+	APIListenAddresses   string            `json:"apiListenAddresses"`
+	PlacementHostAddress *string           `json:"placementHostAddress"`
+	SchedulerHostAddress *string           `json:"schedulerHostAddress"`
+	LogLevel             string            `json:"logLevel"`
+	DaprdLogDestination  string            `json:"daprdLogDestination"`
+	AppLogDestination    string            `json:"appLogDestination"`
+	// Options has the fields that package sidecaroption defines.
+	Options optionFields `json:"-"`
 }
 
 // one has the fields of one app.
@@ -146,15 +139,7 @@ func keyOf(flag string) string {
 	case "dapr-listen-addresses":
 		return "apiListenAddresses"
 	}
-	words := strings.Split(flag, "-")
-	for i, word := range words[1:] {
-		if word == "http" || word == "grpc" {
-			words[i+1] = strings.ToUpper(word)
-		} else {
-			words[i+1] = strings.ToUpper(word[:1]) + word[1:]
-		}
-	}
-	return strings.Join(words, "")
+	return sidecaroption.Field(flag)
 }
 
 // reader turns the content of a run file into apps and collects the errors.
@@ -315,14 +300,11 @@ func (r *reader) app(field, base string, f one, common shared) App {
 	o := runner.RunOptions{
 		Key: keyOf, Command: f.Command, Dir: dir, Terminal: f.Terminal,
 		AppID: f.AppID, AppProtocol: f.AppProtocol, AppChannelAddress: cmp.Or(f.AppChannelAddress, "127.0.0.1"),
-		AppMaxConcurrency: f.AppMaxConcurrency, AppSSL: isTrue(f.AppSSL),
-		EnableAppHealthCheck: isTrue(f.EnableAppHealthCheck), AppHealthCheckPath: f.AppHealthCheckPath,
-		AppHealthProbeInterval: f.AppHealthProbeInterval, AppHealthProbeTimeout: f.AppHealthProbeTimeout, AppHealthThreshold: f.AppHealthThreshold,
+		AppSSL: isTrue(f.AppSSL), LogLevel: f.LogLevel, Sidecar: f.Options.over(common.Options),
 		HTTPPort: f.DaprHTTPPort, GRPCPort: f.DaprGRPCPort, InternalGRPCPort: f.DaprInternalGRPCPort,
-		MetricsPort: max(f.MetricsPort, 0), ProfilePort: f.ProfilePort, EnableProfiling: isTrue(f.EnableProfiling),
+		MetricsPort: max(f.MetricsPort, 0), ProfilePort: f.ProfilePort,
 		ListenAddresses: f.APIListenAddresses, UnixDomainSocket: f.UnixDomainSocket,
 		Config: f.ConfigFilePath, ResourcesPaths: f.ResourcesPaths,
-		MaxBodySize: f.MaxBodySize, ReadBufferSize: f.ReadBufferSize, LogLevel: f.LogLevel, EnableAPILogging: isTrue(f.EnableAPILogging),
 		Restart:    runner.Restart(r.choice(field+".restart", f.Restart, string(runner.RestartNever), string(runner.RestartOnFailure), string(runner.RestartAlways))),
 		LogFolder:  filepath.Join(dir, layout.FolderName, "logs"),
 		AppLog:     runner.Destination(r.choice(field+".appLogDestination", f.AppLogDestination, runner.Destinations()...)),

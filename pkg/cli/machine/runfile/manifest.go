@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/podapi"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -68,16 +69,15 @@ func (a App) WriteManifests(configuration string) ([]*unstructured.Unstructured,
 // Annotations returns those of the pod that give the app's sidecar the settings of the run file. The addresses, most ports
 // and the paths apply only to the user's machine. configuration is the name of the sidecar's Configuration, or "".
 func (a App) Annotations(configuration string) map[string]any {
-	annotations := make(map[string]any)
-	for name, value := range map[string]any{
-		"app-port": a.AppPort, "app-protocol": a.AppProtocol, "app-ssl": a.AppSSL, "app-max-concurrency": a.AppMaxConcurrency,
-		"enable-app-health-check": a.EnableAppHealthCheck, "app-health-check-path": a.AppHealthCheckPath,
-		"app-health-probe-interval": a.AppHealthProbeInterval, "app-health-probe-timeout": a.AppHealthProbeTimeout,
-		"app-health-threshold": a.AppHealthThreshold,
-		"log-level":            a.LogLevel, "enable-api-logging": a.EnableAPILogging, "enable-profiling": a.EnableProfiling,
-		"max-body-size": a.MaxBodySize, "read-buffer-size": a.ReadBufferSize,
+	values := map[string]any{
+		"app-port": a.AppPort, "app-protocol": a.AppProtocol, "app-ssl": a.AppSSL, "log-level": a.LogLevel,
 		"metrics-port": a.MetricsPort, "unix-domain-socket-path": a.UnixDomainSocket, "config": configuration,
-	} {
+	}
+	for _, o := range sidecaroption.In(sidecaroption.RunFile) {
+		values[o.Annotation()] = a.Sidecar[o.Flag]
+	}
+	annotations := make(map[string]any)
+	for name, value := range values {
 		if text := fmt.Sprint(value); !slices.Contains([]string{"", "0", "false"}, text) { // the field is set
 			annotations["dapr.io/"+name] = text
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
@@ -108,12 +109,16 @@ apps:
 	require.Equal(t, App{
 		RunOptions: runner.RunOptions{
 			Command: []string{"node", "app.js", "5"}, Dir: node, Env: []string{"A=own", "B=common", "SECRET=a b", "TRACE=true", "VERSION=1.10"},
-			AppID: "nodeapp", AppPort: 3000, AppProtocol: "grpc", AppChannelAddress: "localhost", AppMaxConcurrency: 2, AppSSL: true,
-			EnableAppHealthCheck: true, AppHealthCheckPath: "/health", AppHealthProbeInterval: 3, AppHealthProbeTimeout: 4, AppHealthThreshold: 5,
-			HTTPPort: 3501, GRPCPort: 3502, InternalGRPCPort: 3503, MetricsPort: 3504, ProfilePort: 3505, EnableProfiling: true,
+			AppID: "nodeapp", AppPort: 3000, AppProtocol: "grpc", AppChannelAddress: "localhost", AppSSL: true,
+			Sidecar: sidecaroption.Texts{
+				"app-max-concurrency": "2", "enable-app-health-check": "true", "app-health-check-path": "/health",
+				"app-health-probe-interval": "3", "app-health-probe-timeout": "4", "app-health-threshold": "5",
+				"enable-profiling": "true", "enable-api-logging": "false", "max-body-size": "8Mi", "read-buffer-size": "8Ki",
+			},
+			HTTPPort: 3501, GRPCPort: 3502, InternalGRPCPort: 3503, MetricsPort: 3504, ProfilePort: 3505,
 			ListenAddresses: "127.0.0.1", UnixDomainSocket: "/tmp/s", Config: filepath.Join(node, "own.yaml"),
 			ResourcesPaths:       []string{filepath.Join(node, "a"), filepath.Join(home, "b"), filepath.Join(node, "old")},
-			SchedulerHostAddress: "s:2", NoPlacement: true, MaxBodySize: "8Mi", ReadBufferSize: "8Ki", LogLevel: "debug",
+			SchedulerHostAddress: "s:2", NoPlacement: true, LogLevel: "debug",
 			LogFolder: filepath.Join(node, ".dapr", "logs"), AppLog: runner.ToFile, SidecarLog: runner.ToConsole,
 			Watch:   []string{filepath.Join(node, "a"), filepath.Join(node, "own.yaml")},
 			Restart: runner.RestartOnFailure, DependsOn: map[string]runner.Stage{"cart": runner.Healthy},
@@ -124,7 +129,7 @@ apps:
 		RunOptions: runner.RunOptions{
 			Dir: python, Env: []string{"A=common", "B=common"}, AppID: "python", AppChannelAddress: "127.0.0.1",
 			Config: filepath.Join(python, ".dapr", "config.yaml"), ResourcesPaths: []string{filepath.Join(python, ".dapr", "resources")},
-			PlacementHostAddress: "other:1", LogLevel: "debug", EnableAPILogging: true,
+			PlacementHostAddress: "other:1", LogLevel: "debug", Sidecar: sidecaroption.Texts{"enable-api-logging": "true"},
 			LogFolder: filepath.Join(python, ".dapr", "logs"), AppLog: runner.ToBoth, SidecarLog: runner.ToFile,
 			FreeAppPort: true, Restart: runner.RestartNever, DependsOn: map[string]runner.Stage{"cart": runner.Started},
 		},
@@ -229,9 +234,13 @@ func TestManifests(t *testing.T) {
 	app := App{
 		RunOptions: runner.RunOptions{
 			AppID: "nodeapp", Dir: t.TempDir(), AppPort: 3000, MetricsPort: 9091, UnixDomainSocket: "/tmp/s", Env: []string{"A=1", "B=2"},
-			AppProtocol: "grpc", AppSSL: true, AppMaxConcurrency: 5,
-			EnableAppHealthCheck: true, AppHealthCheckPath: "/ready", AppHealthProbeInterval: 1, AppHealthProbeTimeout: 2, AppHealthThreshold: 4,
-			LogLevel: "debug", EnableAPILogging: true, EnableProfiling: true, MaxBodySize: "16Mi", ReadBufferSize: "8Ki",
+			AppProtocol: "grpc", AppSSL: true,
+			LogLevel: "debug",
+			Sidecar: sidecaroption.Texts{
+				"app-max-concurrency": "5", "enable-app-health-check": "true", "app-health-check-path": "/ready",
+				"app-health-probe-interval": "1", "app-health-probe-timeout": "2", "app-health-threshold": "4",
+				"enable-api-logging": "true", "enable-profiling": "true", "max-body-size": "16Mi", "read-buffer-size": "8Ki",
+			},
 		},
 		Image: "r/node:1", PullPolicy: "Always", CreateService: true,
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 const (
@@ -114,12 +115,12 @@ func (o *RunOptions) appURL() string {
 // healthy reports whether an app that listens on its port passes its health check. Only HTTP health
 // checks are made here.
 func (r *run) healthy(ctx context.Context) bool {
-	if !r.EnableAppHealthCheck || r.AppPort == 0 || r.AppProtocol != "http" {
+	if !r.Sidecar.IsOn(sidecaroption.AppHealthCheck) || r.AppPort == 0 || r.AppProtocol != "http" {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	path := "/" + strings.TrimPrefix(cmp.Or(r.AppHealthCheckPath, "/healthz"), "/")
+	path := "/" + strings.TrimPrefix(cmp.Or(r.Sidecar[sidecaroption.AppHealthPath], "/healthz"), "/")
 	return slices.ContainsFunc(appAddresses(&r.RunOptions), func(address string) bool {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, http.NoBody)
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // sidecarArgs returns the sidecar's arguments. Tools that read the process list expect
-// this order, with a space between flag and value.
+// a space between flag and value.
 func (o *RunOptions) sidecarArgs(p ports) []string {
 	var args []string
 	text := func(name, value string) {
@@ -36,23 +36,13 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 	text("config", spelling.QuotePath(o.Config))
 	text("app-protocol", o.AppProtocol)
 	text("dapr-listen-addresses", o.ListenAddresses)
-	text("allowed-origins", o.AllowedOrigins)
-	flag("enable-profiling", o.EnableProfiling)
 	text("log-level", o.LogLevel)
-	number("app-max-concurrency", o.AppMaxConcurrency)
 	text("placement-host-address", withPort(o.PlacementHostAddress, localPort(runtime.GOOS, 50005, 6050)))
 	for _, path := range o.ResourcesPaths {
 		text("resources-path", spelling.QuotePath(path))
 	}
 	flag("app-ssl", o.AppSSL)
-	text("max-body-size", o.MaxBodySize)
-	text("read-buffer-size", o.ReadBufferSize)
-	flag("enable-app-health-check", o.EnableAppHealthCheck)
-	text("app-health-check-path", o.AppHealthCheckPath)
-	number("app-health-probe-interval", o.AppHealthProbeInterval)
-	number("app-health-probe-timeout", o.AppHealthProbeTimeout)
-	number("app-health-threshold", o.AppHealthThreshold)
-	flag("enable-api-logging", o.EnableAPILogging)
+	args = append(args, o.Sidecar.Args()...)
 	text("scheduler-host-address", withPort(o.SchedulerHostAddress, localPort(runtime.GOOS, 50006, 6060)))
 	text("app-id", o.AppID)
 	if o.AppChannelAddress != "127.0.0.1" {

@@ -9,35 +9,40 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 func TestTheSidecarsArguments(t *testing.T) {
 	all := RunOptions{
-		AppID: "shop", AppPort: 3000, AppProtocol: "https", AppChannelAddress: "10.0.0.1", AppMaxConcurrency: 2, AppSSL: true,
-		EnableAppHealthCheck: true, AppHealthCheckPath: "/up", AppHealthProbeInterval: 1, AppHealthProbeTimeout: 20, AppHealthThreshold: 3,
-		EnableProfiling: true, ListenAddresses: "127.0.0.1", AllowedOrigins: "http://shop.test", UnixDomainSocket: "/s",
+		AppID: "shop", AppPort: 3000, AppProtocol: "https", AppChannelAddress: "10.0.0.1", AppSSL: true,
+		ListenAddresses: "127.0.0.1", UnixDomainSocket: "/s",
 		Config: "c.yaml", ResourcesPaths: []string{"a", "b"}, PlacementHostAddress: "p:1", SchedulerHostAddress: "s:1",
-		MaxBodySize: "4Mi", ReadBufferSize: "4Ki", LogLevel: "debug", LogAsJSON: true, EnableAPILogging: true,
+		LogLevel: "debug", LogAsJSON: true,
+		Sidecar: sidecaroption.Texts{
+			"app-max-concurrency": "2", "enable-app-health-check": "true", "app-health-check-path": "/up",
+			"app-health-probe-interval": "1", "app-health-probe-timeout": "20", "app-health-threshold": "3",
+			"enable-profiling": "true", "allowed-origins": "http://shop.test", "max-body-size": "4Mi", "read-buffer-size": "4Ki", "enable-api-logging": "true",
+		},
 	}
 	tests := map[string]struct {
 		options RunOptions
 		ports   ports
 		want    string
 	}{
-		"all, in the order tools rely on": {
+		"all, with a space between flag and value": {
 			all,
 			ports{http: 1, grpc: 2, internal: 3, metrics: 4, profile: 5},
-			"--config c.yaml --app-protocol https --dapr-listen-addresses 127.0.0.1 --allowed-origins http://shop.test " +
-				"--enable-profiling --log-level debug " +
-				"--app-max-concurrency 2 --placement-host-address p:1 --resources-path a --resources-path b --app-ssl " +
-				"--max-body-size 4Mi --read-buffer-size 4Ki --enable-app-health-check --app-health-check-path /up " +
+			"--config c.yaml --app-protocol https --dapr-listen-addresses 127.0.0.1 --log-level debug " +
+				"--placement-host-address p:1 --resources-path a --resources-path b --app-ssl " +
+				"--app-max-concurrency 2 --enable-app-health-check --app-health-check-path /up " +
 				"--app-health-probe-interval 1 --app-health-probe-timeout 20 --app-health-threshold 3 --enable-api-logging " +
+				"--enable-profiling --allowed-origins http://shop.test --max-body-size 4Mi --read-buffer-size 4Ki " +
 				"--scheduler-host-address s:1 --app-id shop --app-channel-address 10.0.0.1 --app-port 3000 --dapr-http-port 1 " +
 				"--dapr-grpc-port 2 --profile-port 5 --metrics-port 4 --metrics-listen-address 127.0.0.1 --unix-domain-socket /s --dapr-internal-grpc-port 3 " +
 				"--dapr-internal-grpc-listen-address 127.0.0.1 --log-as-json",
 		},
 		"what is not set is left out": {
-			RunOptions{AppID: "shop", AppProtocol: "http", LogLevel: "info", AppChannelAddress: "127.0.0.1", AppMaxConcurrency: -1},
+			RunOptions{AppID: "shop", AppProtocol: "http", LogLevel: "info", AppChannelAddress: "127.0.0.1", Sidecar: sidecaroption.Texts{"app-max-concurrency": "-1"}},
 			ports{http: 1, grpc: 2, internal: 3, metrics: 4},
 			"--app-protocol http --log-level info --app-id shop --dapr-http-port 1 --dapr-grpc-port 2 --metrics-port 4 --dapr-internal-grpc-port 3",
 		},

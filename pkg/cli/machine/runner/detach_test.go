@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -38,7 +39,7 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 		},
 		"never healthy": {
 			[]string{"listen", fmt.Sprintf("127.0.0.1:%d", open), "wait"},
-			func(o *RunOptions) { o.AppPort, o.EnableAppHealthCheck = open, true },
+			func(o *RunOptions) { o.AppPort, o.Sidecar = open, o.Sidecar.With(sidecaroption.AppHealthCheck, "true") },
 			"", 2, "it does not pass its health check",
 		},
 	} {

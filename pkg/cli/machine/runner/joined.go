@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 // RunJoined is like Run, for an app that uses the sidecars of a cluster. It starts no sidecar and no service, and
@@ -23,7 +24,8 @@ import (
 func RunJoined(ctx context.Context, o RunOptions, s Streams, session join.Options) (code int, err error) {
 	o.join = &session
 	o.LogRoot, o.Layout = cmp.Or(o.LogRoot, o.Layout.Root), join.Layout(o.Layout)
-	o.ListenAddresses, o.UnixDomainSocket, o.EnableProfiling, o.SidecarLog = "", "", false, ToConsole
+	o.ListenAddresses, o.UnixDomainSocket, o.SidecarLog = "", "", ToConsole
+	o.Sidecar = o.Sidecar.With(sidecaroption.EnableProfiling, "")
 	return runOne(ctx, o, s, joinedAnnouncer{})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/join"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/environ"
 	"github.com/hyperdapr/dapr/pkg/system/lookpath"
@@ -56,27 +57,18 @@ type RunOptions struct {
 	AppPort           int
 	AppProtocol       string
 	AppChannelAddress string
-	AppMaxConcurrency int
 	AppSSL            bool
 
-	EnableAppHealthCheck bool
-	AppHealthCheckPath   string
-	// AppHealthProbeInterval is in seconds, AppHealthProbeTimeout in milliseconds. 0 means
-	// the sidecar's default.
-	AppHealthProbeInterval int
-	AppHealthProbeTimeout  int
-	AppHealthThreshold     int
+	// Sidecar has the options that the sidecar gets as they are.
+	Sidecar sidecaroption.Texts
 
 	HTTPPort         int
 	GRPCPort         int
 	InternalGRPCPort int
 	MetricsPort      int
 	ProfilePort      int
-	EnableProfiling  bool
 	// ListenAddresses is a comma-separated list; empty means loopback only.
 	ListenAddresses string
-	// AllowedOrigins is a comma-separated list of the CORS origins that may call the sidecar.
-	AllowedOrigins string
 	// UnixDomainSocket is a directory for Unix domain sockets, which the APIs then use instead of the HTTP and gRPC
 	// ports.
 	UnixDomainSocket string
@@ -94,12 +86,8 @@ type RunOptions struct {
 	// NoPlacement turns actors off, and NoScheduler jobs and reminders.
 	NoPlacement, NoScheduler bool
 
-	// MaxBodySize and ReadBufferSize are sizes such as 4Mi.
-	MaxBodySize      string
-	ReadBufferSize   string
-	LogLevel         string
-	LogAsJSON        bool
-	EnableAPILogging bool
+	LogLevel  string
+	LogAsJSON bool
 
 	// LogFolder is the directory for the logs of the app and of the sidecar; empty means the one in Layout. The
 	// merged log of both is always in Layout.
@@ -209,8 +197,7 @@ func (o *RunOptions) Complete() error {
 		o.checkID(),
 		o.oneOf("app-protocol", &o.AppProtocol, "http", appProtocols),
 		o.oneOf("log-level", &o.LogLevel, "info", logLevels),
-		o.checkSize("max-body-size", o.MaxBodySize),
-		o.checkSize("read-buffer-size", o.ReadBufferSize),
+		o.checkSizes(),
 		o.completeGrace(),
 		o.distinctPorts(),
 		o.checkCommand(),
@@ -271,14 +258,18 @@ func (o *RunOptions) checkID() error {
 	return nil
 }
 
-func (o *RunOptions) checkSize(flag, size string) error {
-	if size == "" {
-		return nil
+func (o *RunOptions) checkSizes() error {
+	var errs []error
+	for _, option := range sidecaroption.In(sidecaroption.Run | sidecaroption.RunFile) {
+		size := o.Sidecar[option.Flag]
+		if option.Kind != sidecaroption.Size || size == "" {
+			continue
+		}
+		if _, err := quantity.Parse(size); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", o.option(option.Flag), err))
+		}
 	}
-	if _, err := quantity.Parse(size); err != nil {
-		return fmt.Errorf("%s: %w", o.option(flag), err)
-	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func (o *RunOptions) checkCommand() error {

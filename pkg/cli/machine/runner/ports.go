@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/network/socket"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/text/spelling"
 )
 
@@ -101,7 +102,7 @@ func (p *ports) reserve(o *RunOptions, chosen bool, avoid []int) error {
 		{"grpc", "dapr-grpc-port", api, o.GRPCPort, &p.grpc, o.UnixDomainSocket != ""},
 		{"internal", "dapr-internal-grpc-port", peers, o.InternalGRPCPort, &p.internal, o.join != nil},
 		{"metrics", "metrics-port", peers, o.MetricsPort, &p.metrics, o.join != nil},
-		{"profile", "profile-port", "127.0.0.1", o.ProfilePort, &p.profile, !o.EnableProfiling},
+		{"profile", "profile-port", "127.0.0.1", o.ProfilePort, &p.profile, !o.Sidecar.IsOn(sidecaroption.EnableProfiling)},
 	} {
 		if w.skip || (w.port > 0) != chosen {
 			continue

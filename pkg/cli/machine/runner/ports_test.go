@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 func TestPortsAreForThisMachineOnly(t *testing.T) {
-	o := RunOptions{ListenAddresses: loopback(), EnableProfiling: true}
+	o := RunOptions{ListenAddresses: loopback(), Sidecar: sidecaroption.Texts{sidecaroption.EnableProfiling: "true"}}
 	all, err := reservePorts([]RunOptions{o})
 	require.NoError(t, err)
 	p := all[0]

@@ -274,7 +274,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		"no resources":    {func(o *RunOptions) { o.ResourcesPaths = []string{"/nowhere"} }, "/nowhere"},
 		"ports":           {func(o *RunOptions) { o.HTTPPort, o.GRPCPort = 9, 9 }, "--dapr-http-port and --dapr-grpc-port are both 9"},
 		"port":            {func(o *RunOptions) { o.HTTPPort = 70000 }, "--dapr-http-port 70000 is out of range"},
-		"size":            {func(o *RunOptions) { o.MaxBodySize = "4MiB" }, "--max-body-size"},
+		"size":            {func(o *RunOptions) { o.Sidecar = o.Sidecar.With("max-body-size", "4MiB") }, "--max-body-size"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

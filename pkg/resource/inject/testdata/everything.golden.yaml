@@ -96,7 +96,9 @@ spec:
     - 10.0.0.1
     - --reminders-service
     - keeper:keeper.dapr-system.svc.cluster.local:1
-    - --enable-api-logging=false
+    - --app-ssl
+    - --app-max-concurrency
+    - "10"
     - --enable-app-health-check
     - --app-health-check-path
     - /healthz
@@ -107,10 +109,8 @@ spec:
     - --app-health-threshold
     - "3"
     - --log-as-json
+    - --enable-api-logging=false
     - --enable-profiling
-    - --app-ssl
-    - --app-max-concurrency
-    - "10"
     - --max-body-size
     - 16Mi
     - --read-buffer-size
