@@ -42,11 +42,11 @@ func TestPlan(t *testing.T) {
 	tree, err := readTree(root, append(slices.Collect(maps.Keys(root)), "pkg/gone/gone.go"))
 	require.NoError(t, err)
 
-	const everything = "cmd/d pkg/low pkg/mid " + allDrivers + " pkg/top test/aid test/cluster test/docs test/house test/process"
+	const everything = "cmd/d " + allDrivers + " pkg/low pkg/mid pkg/top test/aid test/cluster test/docs test/house test/process"
 	type want struct{ full, short, left, lint, scripts string }
 	code := want{
 		full: "pkg/low", short: "pkg/top test/house", left: allDrivers + " test/process",
-		lint: "cmd/d pkg/low pkg/mid " + allDrivers + " pkg/top test/process",
+		lint: "cmd/d " + allDrivers + " pkg/low pkg/mid pkg/top test/process",
 	}
 	for changed, w := range map[string]want{
 		"pkg/low/low.go":                code,

@@ -26,26 +26,13 @@ func TestBlocksKnowOnlyTheHooks(t *testing.T) {
 	require.NotZero(t, checked)
 }
 
-// testModeUses returns the uses of package testapi, and of the deprecated names that have its mode. It leaves out
-// deprecated declarations, and the arguments of testhooks.Or, which keeps them working.
+// testModeUses returns the uses of testapi.Mode.
 func testModeUses(file *ast.File) (uses []*ast.SelectorExpr) {
-	ast.Inspect(file, func(node ast.Node) bool {
-		switch n := node.(type) {
-		case *ast.Field:
-			return !strings.Contains(n.Doc.Text(), "Deprecated:")
-		case *ast.FuncDecl:
-			return !strings.Contains(n.Doc.Text(), "Deprecated:")
-		case *ast.CallExpr:
-			f, ok := n.Fun.(*ast.SelectorExpr)
-			return !ok || qualifier(f) != "testhooks" || f.Sel.Name != "Or"
-		case *ast.SelectorExpr:
-			from, name := qualifier(n), n.Sel.Name
-			if from == "testapi" || name == "Test" || name == "TestMode" || from == "outbound" && name == "Faults" {
-				uses = append(uses, n)
-			}
+	for node := range ast.Preorder(file) {
+		if use, ok := node.(*ast.SelectorExpr); ok && selector(use) == "testapi.Mode" {
+			uses = append(uses, use)
 		}
-		return true
-	})
+	}
 	return uses
 }
 
@@ -59,12 +46,8 @@ func qualifier(e *ast.SelectorExpr) string {
 
 func TestTestModeUses(t *testing.T) {
 	for source, want := range map[string]int{
-		"type O struct{ Test *testapi.Mode }":                         1,
-		"type O struct{\n// Deprecated: no.\nTest *testapi.Mode\n}":   0,
-		"// Deprecated: no.\nfunc F() *testapi.Mode {return r.Test}":  0,
-		"func f() { o.Hooks = testhooks.Or(o.Hooks, o.Test) }":        0,
-		"func f() { b.o.Test.Now(); rules.TestMode(); o.Hooks.Now()}": 2,
-		"func f() { outbound.Faults(nil, testapi.Site{}) }":           2,
+		"type O struct{ Test *testapi.Mode }":                 1,
+		"func f() testapi.Status { return o.Hooks.Status() }": 0,
 	} {
 		file, err := parser.ParseFile(token.NewFileSet(), "", "package p\n"+source, parser.ParseComments)
 		require.NoError(t, err)

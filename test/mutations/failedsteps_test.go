@@ -13,7 +13,7 @@ var failedStepBugs = []bug{
 		old: "next := current.Next(failed)", new: "next := current.Next(failed); if BUG { next.Exempt = max(next.Exempt, 1) }",
 	},
 	{
-		name: "a failed step keeps its failure after a retry", file: "blocks/workflow/retry/reopen.go", flags: withFailedSteps,
+		name: "a failed step keeps its failure after a retry", file: "blocks/workflow/retry/retry.go", flags: withFailedSteps,
 		old: "p.History, p.Inbox = t.without(removed)", new: "p.History, p.Inbox = t.without(removed); if BUG { p.Inbox = t.Inbox }",
 	},
 	{

@@ -30,6 +30,6 @@ var recoveryBugs = []bug{
 	},
 	{
 		name: "lifecycle events fill the quota", file: "controlplane/scheduler/server.go",
-		old: "optional: schedulerext.Optional(req)", new: "optional: !BUG && schedulerext.Optional(req)",
+		old: "optional: schedulerapi.Optional(req)", new: "optional: !BUG && schedulerapi.Optional(req)",
 	},
 }

@@ -149,8 +149,8 @@ var workflowBugs = []bug{
 	},
 	{
 		name: "a failed message is dropped", file: "blocks/workflow/engine/outbox.go",
-		old: "		if permanent.FromInstance(err) {\n			o.engine.opts.Log.Warn(\"another",
-		new: "		if BUG || permanent.FromInstance(err) {\n			o.engine.opts.Log.Warn(\"another",
+		old: "		if failures.PermanentFromInstance(err) {\n			o.engine.opts.Log.Warn(\"another",
+		new: "		if BUG || failures.PermanentFromInstance(err) {\n			o.engine.opts.Log.Warn(\"another",
 	},
 	{
 		name: "retention plans no next purge", file: "blocks/workflow/retention/retention.go",
