@@ -49,6 +49,7 @@ func TestAPolicyThatCannotBeReadStillCounts(t *testing.T) {
 		"another version":       edit("v1alpha1", "v1"),
 		"unknown tag":           edit("charge", "!charge x"),
 		"code page":             "# f\xfcr die Bank\n" + bankPolicy,
+		"UTF-16 without a mark": strings.Join(strings.Split(bankPolicy, ""), "\x00") + "\x00",
 		"list":                  "- " + strings.ReplaceAll(bankPolicy, "\n", "\n  "),
 		"no separator":          bankPolicy + store("a", "") + "scopes: [shop]\n",
 		"two policies in one":   bankPolicy + edit("bank", "mail"),

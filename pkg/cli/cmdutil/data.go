@@ -47,22 +47,21 @@ func ReadData(cmd *cobra.Command, in io.Reader, data, file string) ([]byte, erro
 
 // decodeData returns text as UTF-8 without a byte order mark. Binary data and plain UTF-8 stay as they are.
 func decodeData(file string, content []byte) ([]byte, error) {
-	starts := func(prefix string) bool { return bytes.HasPrefix(content, []byte(prefix)) }
-	if utf8.Valid(content) && !starts("\ufeff") && bytes.IndexByte(content, 0) < 0 {
+	hasUTF8Mark := bytes.HasPrefix(content, []byte("\ufeff"))
+	if utf8.Valid(content) && !hasUTF8Mark && !bytes.Contains(content, []byte{0}) {
 		return content, nil
 	}
+	named := slices.Contains([]string{".json", ".txt", ".csv", ".yaml", ".yml"}, strings.ToLower(filepath.Ext(file)))
+	isWide := named && bytes.Contains(content, []byte{0})
 	text, err := textfile.Decode(content)
 	switch {
-	case err != nil && json.Valid(content): // JSON in a code page, whose letters would arrive garbled
+	case err != nil && (isWide || json.Valid(content)): // text in another encoding, which would arrive garbled
 		return nil, err
 	case err != nil:
 		return content, nil //nolint:nilerr // it is binary data
 	}
-	// A few bytes of binary data can look like UTF-16, so text needs a second sign.
-	named := slices.Contains([]string{".json", ".txt", ".csv", ".yaml", ".yml"}, strings.ToLower(filepath.Ext(file)))
-	marked := starts("\xff\xfe") || starts("\xfe\xff")
-	isJSON := json.Valid(text) && (marked || bytes.ContainsAny(text, `{["`))
-	if named || isJSON || starts("\ufeff") || marked && bytes.HasSuffix(text, []byte("\n")) {
+	// Binary data can begin like UTF-16, so text needs a second sign.
+	if named || hasUTF8Mark || json.Valid(text) || bytes.HasSuffix(text, []byte("\n")) {
 		return text, nil
 	}
 	return content, nil

@@ -16,7 +16,6 @@ func TestDataFilesAreDecodedOnlyIfText(t *testing.T) {
 	for _, c := range []struct{ name, saved, want string }{
 		{"a.json", "\ufeff{\"a\":1}\r\n", "{\"a\":1}\n"},
 		{"-", "\xff\xfe[\x001\x00]\x00", "[1]"},
-		{"a", "\x00[\x001\x00]", "[1]"},
 		{"a.TXT", "\xff\xfeh\x00\xe9\x00", "hé"},
 		{"-", "\xff\xfeh\x00\r\x00\n\x00", "h\n"},
 		{"a.txt", "a\r\nb", "a\r\nb"},
@@ -35,4 +34,9 @@ func TestDataFilesAreDecodedOnlyIfText(t *testing.T) {
 	}
 	_, err := cmdutil.ReadData(&cobra.Command{}, strings.NewReader("{\n\"a\":\"caf\xe9\"}"), "", "-")
 	require.ErrorContains(t, err, "line 2 is not text in UTF-8")
+
+	unmarked := filepath.Join(t.TempDir(), "a.json")
+	require.NoError(t, os.WriteFile(unmarked, []byte("\x00[\x001\x00]"), 0o600))
+	_, err = cmdutil.ReadData(&cobra.Command{}, nil, "", unmarked)
+	require.ErrorContains(t, err, "save the file as UTF-8")
 }

@@ -141,9 +141,13 @@ func EachVariable(dir string, visit func(name, value string)) {
 		if !isRegular(path) {
 			continue
 		}
-		text, _ := envfile.Read(path)
+		data, _ := textfile.ReadRaw(path)
+		text, err := textfile.Decode(data)
+		if err != nil { // the app itself may read a file in a code page, so its secrets in ASCII count
+			text, _ = textfile.Decode(bytes.ToValidUTF8(data, []byte("?")))
+		}
 		variables := map[string]string{}
-		_, _ = envfile.Parse(text, func(string) (string, bool) { return "", false }, variables) // those before a mistake count
+		_, _ = envfile.Parse(string(text), func(string) (string, bool) { return "", false }, variables) // those before a mistake count
 		for name, value := range variables {
 			visit(name, value)
 		}

@@ -11,9 +11,8 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
+	"golang.org/x/text/transform"
 )
 
 // MaxSize is the size of the largest file that Read accepts, in bytes.
@@ -22,7 +21,7 @@ const MaxSize = 8 << 20
 // ErrTooLarge is wrapped by the error for a file that is larger than MaxSize.
 var ErrTooLarge = errors.New("the file is too large")
 
-// EncodingError says that a file is no text in UTF-8, UTF-16 or UTF-32.
+// EncodingError says that a file is no text in UTF-8, or in UTF-16 with a byte order mark.
 type EncodingError struct {
 	// Line is the first line that cannot be read, counted from 1.
 	Line int
@@ -79,56 +78,26 @@ func readLimited(r io.Reader) ([]byte, error) {
 	return data, err
 }
 
-// Decode returns the text in the data. The error is an *EncodingError: a code page such as Windows-1252 is
-// refused, because a wrong guess would change a password without a word.
+// Decode returns the text in the data, which is UTF-8, or UTF-16 with a byte order mark. The error is an
+// *EncodingError: any other encoding is refused, because a wrong guess would change a password without a word.
 func Decode(data []byte) ([]byte, error) {
-	if wide := wideEncoding(data); wide != nil {
-		decoded, err := wide.NewDecoder().Bytes(data)
-		if err != nil {
-			return nil, &EncodingError{Line: 1}
-		}
-		// The decoder puts U+FFFD in the place of what it cannot read.
-		if at := bytes.IndexRune(decoded, utf8.RuneError); at >= 0 {
-			return nil, errorAt(decoded, at)
-		}
-		data = decoded
+	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		return nil, &EncodingError{Line: 1}
 	}
-	data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
-	data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
-	for at := 0; at < len(data); {
-		r, size := utf8.DecodeRune(data[at:])
-		if r == 0 || r == utf8.RuneError && size == 1 {
-			return nil, errorAt(data, at)
-		}
-		at += size
+	decoded = bytes.ReplaceAll(decoded, []byte("\r\n"), []byte("\n"))
+	decoded = bytes.ReplaceAll(decoded, []byte("\r"), []byte("\n"))
+	refused := "\x00" // UTF-32 and UTF-16 without a mark have it
+	if !utf8.Valid(data) {
+		refused += "\uFFFD" // it matches a byte that is not UTF-8, and what the decoder of UTF-16 could not read
+	}
+	if at := bytes.IndexAny(decoded, refused); at >= 0 {
+		return nil, &EncodingError{Line: 1 + bytes.Count(decoded[:at], []byte("\n"))}
 	}
 	// Files that were joined with cat have a mark at the start of each part.
-	text := make([]byte, 0, len(data))
-	for line := range bytes.Lines(data) {
+	text := make([]byte, 0, len(decoded))
+	for line := range bytes.Lines(decoded) {
 		text = append(text, bytes.TrimLeft(line, "\ufeff")...)
 	}
 	return text, nil
-}
-
-func errorAt(text []byte, offset int) error {
-	return &EncodingError{Line: 1 + bytes.Count(text[:offset], []byte("\n"))}
-}
-
-// wideEncoding returns the encoding of data in UTF-16 or UTF-32, or else nil. Without a byte order mark it takes the
-// first character for ASCII, as YAML does.
-func wideEncoding(data []byte) encoding.Encoding {
-	starts := func(prefix string) bool { return bytes.HasPrefix(data, []byte(prefix)) }
-	switch {
-	case len(data) < 2:
-		return nil
-	case starts("\x00\x00\xfe\xff"), starts("\x00\x00\x00"):
-		return utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)
-	case starts("\xff\xfe\x00\x00"), bytes.HasPrefix(data[1:], []byte("\x00\x00\x00")):
-		return utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)
-	case starts("\xfe\xff"), data[0] == 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
-	case starts("\xff\xfe"), data[1] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	}
-	return nil
 }

@@ -23,10 +23,6 @@ func TestEveryFormGivesTheSameText(t *testing.T) {
 		"UTF-8 with mark":    unicode.UTF8BOM,
 		"UTF-16LE with mark": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
 		"UTF-16BE with mark": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16LE":           unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
-		"UTF-16BE":           unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
-		"UTF-32LE with mark": utf32.UTF32(utf32.LittleEndian, utf32.UseBOM),
-		"UTF-32BE":           utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM),
 	} {
 		for _, end := range []string{"\n", "\r\n", "\r"} {
 			saved, err := form.NewEncoder().String(strings.ReplaceAll(text, "\n", end))
@@ -36,6 +32,27 @@ func TestEveryFormGivesTheSameText(t *testing.T) {
 			require.Equal(t, text, string(got), "%s, %q", name, end)
 		}
 	}
+}
+
+func TestOtherFormsAreRefused(t *testing.T) {
+	for name, form := range map[string]encoding.Encoding{
+		"UTF-16LE":           unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		"UTF-16BE":           unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-32LE with mark": utf32.UTF32(utf32.LittleEndian, utf32.UseBOM),
+		"UTF-32BE with mark": utf32.UTF32(utf32.BigEndian, utf32.UseBOM),
+		"UTF-32BE":           utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM),
+	} {
+		saved, err := form.NewEncoder().String("port: 1\n")
+		require.NoError(t, err)
+		_, err = textfile.Decode([]byte(saved))
+		require.EqualError(t, err, "line 1 is not text in UTF-8 or UTF-16: save the file as UTF-8", name)
+	}
+}
+
+func TestAReplacementCharacterInUTF8IsText(t *testing.T) {
+	got, err := textfile.Decode([]byte("a: \uFFFD\n"))
+	require.NoError(t, err)
+	require.Equal(t, "a: \uFFFD\n", string(got))
 }
 
 func TestJoinedFilesLoseAllTheirMarks(t *testing.T) {

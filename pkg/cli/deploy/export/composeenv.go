@@ -58,9 +58,11 @@ func withLine(text, line string) string {
 // readVariables returns the text and the variables of a file, both of which are empty after an error.
 func readVariables(path string) (text string, variables map[string]string, err error) {
 	variables = map[string]string{}
-	if text, err = envfile.Read(path); err != nil {
+	content, err := textfile.Read(path)
+	if err != nil {
 		return "", variables, err
 	}
+	text = string(content)
 	if _, err := envfile.Parse(text, func(string) (string, bool) { return "", false }, variables); err != nil {
 		return "", map[string]string{}, fmt.Errorf("%s: %w", path, err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 	"github.com/hyperdapr/dapr/pkg/text/envfile"
+	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // content is the content of a run file.
@@ -222,12 +223,12 @@ func notWritten(env []string, fields ...map[string]string) (names []string) {
 
 // readVariables adds the environment variables in a file.
 func (r *reader) readVariables(field, path string, to map[string]string) {
-	text, err := envfile.Read(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		r.Problem(field, "%s", err)
 		return
 	}
-	warnings, err := envfile.Parse(text, r.lookup, to)
+	warnings, err := envfile.Parse(string(text), r.lookup, to)
 	if err != nil {
 		r.Problem(field, "%s: %s", path, err)
 	}
