@@ -10,36 +10,13 @@ import (
 )
 
 const (
-	// maxValues limits the values of a file, as countMarks counts them.
-	maxValues = 200_000
-	// maxDocuments limits the documents of a file.
-	maxDocuments = 10_000
 	// maxDepth limits the nesting of lists and mappings.
 	maxDepth = 100
-	// maxKeys limits the keys of a mapping, because the library compares each with all others.
-	maxKeys = 5000
 	// maxCopies limits the values that the aliases of a file stand for. A text counts once more for
 	// each bytesOfCopy.
 	maxCopies   = 100_000
 	bytesOfCopy = 64
 )
-
-// countMarks counts the characters that can start a value or a comment. The library needs some hundred
-// bytes for each and cannot be stopped, so the count must come before it.
-func countMarks(text []byte) int {
-	marks := 0
-	for i, b := range text {
-		switch b {
-		case ',', '[', '{', '#':
-			marks++
-		case ':', '-', '?':
-			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] > '~' {
-				marks++
-			}
-		}
-	}
-	return marks
-}
 
 // extent is the size of a node with its aliases replaced.
 type extent struct{ values, depth int }
@@ -86,8 +63,6 @@ func (c *checker) visit(n *yaml.Node) (extent, *Error) {
 	switch {
 	case len(c.path)+size.depth > maxDepth:
 		return size, &Error{Line: n.Line, Message: fmt.Sprintf("lists and mappings are nested too deeply: the limit is %d levels", maxDepth)}
-	case n.Kind == yaml.MappingNode && len(n.Content) > 2*maxKeys:
-		return size, &Error{Line: n.Line, Message: fmt.Sprintf("the mapping has too many keys: the limit is %d", maxKeys)}
 	case n.Style&yaml.TaggedStyle != 0 && !slices.Contains(knownTags, n.Tag) && c.doc.Err == nil:
 		c.doc.Err = &Error{Line: n.Line, Field: c.field(), Message: `unknown tag; put a value that starts with "!" in quotes`}
 	}

@@ -1,5 +1,5 @@
 // Package yamlfile has the rules that all YAML files of users share: which files of a directory count,
-// which documents a file has, how large they may be, and when an unknown field is a typo.
+// which documents a file has, how far they may nest and expand, and when an unknown field is a typo.
 package yamlfile
 
 import (
@@ -34,7 +34,7 @@ type Document struct {
 	// Node is the content, with the lines of the file. It is nil if the document is no valid YAML or
 	// exceeds a limit. Otherwise, its aliases are safe to follow.
 	Node *yaml.Node
-	// Text is the source of the document, or of the whole file if that exceeds a limit.
+	// Text is the source of the document.
 	Text []byte
 	// Err says why the document cannot be used, or is nil. After an unknown tag, Node is still set, so
 	// that the caller can skip a document of another program.
@@ -48,16 +48,9 @@ type Document struct {
 // Documents returns the documents of a text from package textfile, without the empty ones. A mistake in
 // one document does not hide the next one.
 func Documents(text []byte) []Document {
-	if countMarks(text) > maxValues {
-		return []Document{{Text: text, Err: &Error{Message: fmt.Sprintf("the file has too many values: the limit is %d; split it", maxValues)}}}
-	}
-	parts := split(text)
-	if len(parts) > maxDocuments {
-		return []Document{{Text: text, Err: &Error{Message: fmt.Sprintf("the file has too many documents: the limit is %d; split it", maxDocuments)}}}
-	}
 	var docs []Document
 	var c checker
-	for _, p := range parts {
+	for _, p := range split(text) {
 		dec := yaml.NewDecoder(bytes.NewReader(p.text))
 		for {
 			var n yaml.Node
@@ -134,30 +127,6 @@ func syntaxError(err error, p part) *Error {
 	case strings.Contains(text, "expected"), strings.HasSuffix(text, "not allowed in this context"):
 		text = "check the indentation, and look for a missing colon, quote or bracket (" + text + ")"
 	}
-	if number, cause := hiddenCause(p.text, line); cause != "" {
-		return &Error{Line: p.line + number, Message: "invalid YAML: " + cause}
-	}
 	// The library sometimes reports the line where the invalid element begins.
 	return &Error{Line: p.line + line, Message: "invalid YAML, here or just below: " + text}
-}
-
-// hiddenCause looks near a line for what copying from a page or an editor leaves, and what the
-// library's message does not name. It returns the line of the cause, and "" if there is none.
-func hiddenCause(text []byte, near int) (int, string) {
-	number := 0
-	for line := range bytes.Lines(text) {
-		if number++; number > near+1 {
-			break
-		}
-		switch line = bytes.TrimLeft(line, " "); {
-		case number < near-1 || bytes.HasPrefix(line, []byte("#")):
-		case bytes.HasPrefix(line, []byte("\t")):
-			return number, "the line is indented with a tab; use spaces"
-		case bytes.HasPrefix(line, []byte("```")):
-			return number, "the line is a code fence of Markdown; remove it"
-		case bytes.HasPrefix(line, []byte("\u00a0")), bytes.Contains(line, []byte(":\u00a0")):
-			return number, "the line has a no-break space; type a plain space"
-		}
-	}
-	return 0, ""
 }

@@ -20,26 +20,18 @@ func TestEmptyDocumentsAreLeftOut(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	aliases, keys := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n", ""
+	aliases := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
 	for i := range 9 {
 		aliases += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 10))
 	}
-	for i := range 5001 {
-		keys += fmt.Sprintf("%d,", i)
-	}
 	for text, want := range map[string]string{
-		"---\na: !abc def\n":              `line 2: unknown tag; put a value that starts with "!" in quotes`,
-		"a: [*.log]\n":                    `line 1: invalid YAML, here or just below: a value that starts with "*" or "&" names no anchor; put it in quotes`,
-		"a: *secret\n":                    `line 1: invalid YAML, here or just below: a value that starts with "*" names no anchor; put it in quotes`,
-		strings.Repeat("--- a\n", 10_001): "the file has too many documents: the limit is 10000; split it",
-		"a:\n\tb: 1\n":                    "line 2: invalid YAML: the line is indented with a tab; use spaces",
-		"```yaml\na: 1\n```\n":            "line 1: invalid YAML: the line is a code fence of Markdown; remove it",
-		"a:\u00a01\nb: 2\n":               "line 1: invalid YAML: the line has a no-break space; type a plain space",
-		"a: &a [*a]\n":                    "line 1: an alias stands inside its own anchor",
-		aliases:                           "line 5: the aliases of the file stand for too many values: the limit is 100000",
-		"{" + keys + "}":                  "line 1: the mapping has too many keys: the limit is 5000",
+		"---\na: !abc def\n": `line 2: unknown tag; put a value that starts with "!" in quotes`,
+		"a: [*.log]\n":       `line 1: invalid YAML, here or just below: a value that starts with "*" or "&" names no anchor; put it in quotes`,
+		"a: *secret\n":       `line 1: invalid YAML, here or just below: a value that starts with "*" names no anchor; put it in quotes`,
+		"a:\n\tb: 1\n":       "line 2: invalid YAML, here or just below: found character that cannot start any token",
+		"a: &a [*a]\n":       "line 1: an alias stands inside its own anchor",
+		aliases:              "line 5: the aliases of the file stand for too many values: the limit is 100000",
 		strings.Repeat("[", 200) + strings.Repeat("]", 200): "line 1: lists and mappings are nested too deeply: the limit is 100 levels",
-		"[" + strings.Repeat("1,", 200_000) + "]":           "the file has too many values: the limit is 200000; split it",
 	} {
 		docs := yamlfile.Documents([]byte(text))
 		require.Len(t, docs, 1, want)

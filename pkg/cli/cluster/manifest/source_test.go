@@ -48,7 +48,4 @@ func TestStandardInputInUTF16(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"Pod", "Job"}, kinds)
-
-	_, err = manifest.Read(t.Context(), "-", strings.NewReader("a: ["+strings.Repeat("1,", 1<<20)+"]"))
-	require.ErrorContains(t, err, "too many values")
 }

@@ -14,11 +14,9 @@ import (
 
 func TestFilesOfValuesHaveTheRulesOfAllYAMLFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		"apps: {a: {}}\napps: {b: {}}": "line 2: apps replaces the value at line 1",
-		"apps:\n\torders: {}":          "line 2: invalid YAML: the line is indented with a tab",
-		"```yaml\napps: {}":            "code fence",
+		"apps: {a: {}}\napps: {b: {}}":                              "line 2: apps replaces the value at line 1",
+		"apps:\n\torders: {}":                                       "line 2: invalid YAML",
 		"a: " + strings.Repeat("[", 101) + strings.Repeat("]", 101): "the limit is 100 levels",
-		strings.Repeat("---\napps: {}\n", 10_001):                   "too many documents",
 	} {
 		path := filepath.Join(t.TempDir(), "values.yaml")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

@@ -75,7 +75,6 @@ func TestLimitsOfRunFiles(t *testing.T) {
 	for want, more := range map[string]string{
 		"1001 apps are too many": strings.Repeat("- appDirPath: node\n", maxApps),
 		"the file is too large":  "#" + strings.Repeat(" ", 9<<20),
-		"too many values":        "  command: [" + strings.Repeat("1,", 1<<20) + "]",
 		"nested too deeply":      "  command: " + strings.Repeat("[", 500) + strings.Repeat("]", 500),
 	} {
 		_, err := Source{Path: "-", Stdin: strings.NewReader(oneApp + more)}.Read(nil)
