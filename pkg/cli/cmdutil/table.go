@@ -5,7 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
+	"text/tabwriter"
 
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -30,20 +30,17 @@ func (t Table) Write(w io.Writer) error {
 			columns = append(columns, column)
 		}
 	}
-	widths := make([]int, len(columns))
-	for c, column := range columns {
-		for _, cell := range column {
-			widths[c] = max(widths[c], utf8.RuneCountInString(cell))
-		}
-	}
+	var aligned strings.Builder
+	cells := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
 	for r := range len(t.Rows) + 1 {
-		var line strings.Builder
-		for c, column := range columns {
-			cell := column[r]
-			line.WriteString(cell)
-			line.WriteString(strings.Repeat(" ", widths[c]-utf8.RuneCountInString(cell)+2))
+		for _, column := range columns {
+			fmt.Fprint(cells, column[r], "\t")
 		}
-		if _, err := fmt.Fprintln(w, strings.TrimRight(line.String(), " ")); err != nil {
+		fmt.Fprintln(cells)
+	}
+	_ = cells.Flush() // a Builder does not fail
+	for line := range strings.Lines(aligned.String()) {
+		if _, err := fmt.Fprintln(w, strings.TrimRight(line, " \n")); err != nil {
 			return err
 		}
 	}
