@@ -4,10 +4,10 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"strconv"
 	"syscall"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
@@ -72,10 +72,10 @@ func reap(child int, exit chan<- int) {
 }
 
 func stopOrphans() {
-	entries, _ := os.ReadDir("/proc") // the kernel ends those that are not found
-	for _, entry := range entries {
-		if pid, err := strconv.Atoi(entry.Name()); err == nil && process.IsChild(pid, 1) {
-			_ = syscall.Kill(pid, syscall.SIGTERM)
+	procs, _ := procfs.AllProcs() // the kernel ends those that are not found
+	for _, proc := range procs {
+		if process.IsChild(proc.PID, 1) {
+			_ = syscall.Kill(proc.PID, syscall.SIGTERM)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/podstorage"
 )
@@ -26,10 +28,10 @@ func (s *Sidecar) podStorageWarning(c *resource.Component) func(resource.Resolve
 
 // ownPod returns nil if the system does not show the sidecar's mounts.
 func (s *Sidecar) ownPod() *podstorage.Pod {
-	text, err := os.ReadFile("/proc/self/mountinfo")
+	table, err := procfs.GetMounts()
 	if err != nil {
 		return nil
 	}
 	dir, _ := os.Getwd() // without one, a relative path does not open
-	return &podstorage.Pod{AppID: s.o.AppID, Mounts: podstorage.ParseMountInfo(string(text)), Dir: dir}
+	return &podstorage.Pod{AppID: s.o.AppID, Mounts: podstorage.MountsIn(table), Dir: dir}
 }

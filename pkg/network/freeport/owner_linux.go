@@ -2,13 +2,11 @@ package freeport
 
 import (
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/system/procfs"
+	"github.com/prometheus/procfs"
+
+	"github.com/hyperdapr/dapr/pkg/network/tcptable"
 )
 
 // Owner returns the process that listens on the port. Only root can see the processes
@@ -18,25 +16,14 @@ func Owner(port int) (name string, pid int, ok bool) {
 	if !slices.Contains(slices.Collect(maps.Values(sockets)), port) {
 		return "", 0, false
 	}
-	fds, err := filepath.Glob("/proc/[0-9]*/fd/*")
-	if err != nil {
-		return "", 0, false
-	}
-	for _, fd := range fds {
-		link, err := os.Readlink(fd)
-		if err != nil || sockets[link] != port {
+	procs, _ := procfs.AllProcs() // without /proc, there is no socket either
+	for _, proc := range procs {
+		if !slices.Contains(portsOf(proc, sockets), port) {
 			continue
 		}
-		proc := filepath.Dir(filepath.Dir(fd))
-		pid, err := strconv.Atoi(filepath.Base(proc))
-		if err != nil {
-			continue
+		if name, err := proc.Comm(); err == nil {
+			return name, proc.PID, true
 		}
-		comm, err := os.ReadFile(filepath.Join(proc, "comm"))
-		if err != nil {
-			continue
-		}
-		return strings.TrimSpace(string(comm)), pid, true
 	}
 	return "", 0, false
 }
@@ -46,22 +33,30 @@ func PortsOf(pids []int) []int {
 	sockets := listening()
 	var ports []int
 	for _, pid := range pids {
-		fds, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/fd/*") // fails only for a wrong pattern
-		for _, fd := range fds {
-			if link, err := os.Readlink(fd); err == nil && sockets[link] != 0 {
-				ports = append(ports, sockets[link])
-			}
+		if proc, err := procfs.NewProc(pid); err == nil {
+			ports = append(ports, portsOf(proc, sockets)...)
 		}
 	}
 	slices.Sort(ports)
 	return slices.Compact(ports)
 }
 
+// portsOf returns the ports of those sockets that a process has open.
+func portsOf(proc procfs.Proc, sockets map[string]int) (ports []int) {
+	links, _ := proc.FileDescriptorTargets() // it may have ended, or be another user's
+	for _, link := range links {
+		if port := sockets[link]; port != 0 {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
 // listening returns the ports of all listening sockets. The keys are the targets of the links
 // in /proc/PID/fd.
 func listening() map[string]int {
 	sockets := make(map[string]int)
-	for s := range procfs.Sockets(procfs.Listening) {
+	for s := range tcptable.Sockets(tcptable.Listening) {
 		sockets[s.Link] = s.LocalPort
 	}
 	return sockets

@@ -1,10 +1,13 @@
 package podstorage_test
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -95,16 +98,24 @@ func TestACacheIsNoRisk(t *testing.T) {
 	require.False(t, found)
 }
 
-func TestParseMountInfo(t *testing.T) {
-	require.Equal(t, []podstorage.Mount{
-		{Path: "/scratch", Volume: podstorage.Temporary}, {Path: "/part", Volume: podstorage.Temporary}, {Path: "/dev/shm", Volume: podstorage.Temporary},
-		{Path: "/my data", Volume: podstorage.Persistent}, {Path: "/nfs", Volume: podstorage.Persistent}, {Path: "/config", Volume: podstorage.ReadOnly},
-	}, podstorage.ParseMountInfo(`1 0 0:50 / / ro,relatime master:1 - overlay overlay rw,lowerdir=/a
+func TestMountsIn(t *testing.T) {
+	const mountInfo = `1 0 0:50 / / ro,relatime master:1 - overlay overlay rw,lowerdir=/a
 2 1 8:1 /var/lib/kubelet/pods/7/volumes/kubernetes.io~empty-dir/scratch /scratch rw,relatime - ext4 /dev/sda1 rw
 3 1 8:1 /pods/7/volumes/kubernetes.io~empty-dir/scratch/sub /part rw - xfs /dev/sda1 rw
 4 1 0:51 / /dev/shm rw,nosuid - tmpfs shm rw,size=65536k
 5 1 8:16 / /my\040data rw,relatime shared:2 master:7 - ext4 /dev/sdb rw,errors=remount-ro
 6 1 0:60 / /nfs rw - nfs4 server:/export rw
 7 1 8:1 /var/lib/kubelet/pods/7/volumes/kubernetes.io~configmap/config /config ro,relatime - ext4 /dev/sda1 rw
-cut off`))
+`
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "self"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "self", "mountinfo"), []byte(mountInfo), 0o600))
+	proc, err := procfs.NewFS(dir)
+	require.NoError(t, err)
+	table, err := proc.GetMounts()
+	require.NoError(t, err)
+	require.Equal(t, []podstorage.Mount{
+		{Path: "/scratch", Volume: podstorage.Temporary}, {Path: "/part", Volume: podstorage.Temporary}, {Path: "/dev/shm", Volume: podstorage.Temporary},
+		{Path: "/my data", Volume: podstorage.Persistent}, {Path: "/nfs", Volume: podstorage.Persistent}, {Path: "/config", Volume: podstorage.ReadOnly},
+	}, podstorage.MountsIn(table))
 }

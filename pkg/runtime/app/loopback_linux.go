@@ -4,7 +4,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/hyperdapr/dapr/pkg/system/procfs"
+	"github.com/hyperdapr/dapr/pkg/network/tcptable"
 )
 
 // closedPortsHang reports whether this system leaves a connection to a closed port of 127.0.0.1 unanswered.
@@ -22,7 +22,7 @@ func closedPortsHang() bool {
 }
 
 func hasListener(port int) bool {
-	for s := range procfs.Sockets(procfs.Listening) {
+	for s := range tcptable.Sockets(tcptable.Listening) {
 		if s.LocalPort == port {
 			return true
 		}

@@ -2,11 +2,11 @@ package install
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/process"
 )
@@ -14,18 +14,18 @@ import (
 // Processes lists the running processes of a program file, including those of a file that
 // was replaced since. Only root sees processes of other users.
 func Processes(program string) ([]int, error) {
-	links, err := filepath.Glob("/proc/[0-9]*/exe")
+	procs, err := procfs.AllProcs()
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
 	var pids []int
-	for _, link := range links {
-		target, err := os.Readlink(link)
+	for _, proc := range procs {
+		target, err := proc.Executable()
 		if err != nil || !isFileOf(strings.TrimSuffix(target, " (deleted)"), program) {
 			continue
 		}
-		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(link))); err == nil && process.Alive(pid) {
-			pids = append(pids, pid)
+		if process.Alive(proc.PID) {
+			pids = append(pids, proc.PID)
 		}
 	}
 	slices.Sort(pids)

@@ -9,24 +9,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/system/procfs"
+	"github.com/prometheus/procfs"
 )
 
 // find lists the running processes of the run.
 func (f Footprint) find() (app, sidecar []int, err error) {
-	proc, err := os.Open("/proc")
-	if err != nil {
-		return nil, nil, fmt.Errorf("list processes: %w", err)
-	}
-	defer proc.Close()
-	names, err := proc.Readdirnames(-1)
+	procs, err := procfs.AllProcs()
 	if err != nil {
 		return nil, nil, fmt.Errorf("list processes: %w", err)
 	}
 	self := os.Getpid()
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil || pid == self {
+	for _, proc := range procs {
+		pid := proc.PID
+		if pid == self {
 			continue
 		}
 		_, group, alive := look(pid)
@@ -54,7 +49,7 @@ func (f Footprint) marks(pid int) bool {
 // isStarting reports whether a process is about to run another program, and has no environment until then.
 func isStarting(pid int) bool {
 	const memory, endOfEnvironment = 20, 48 // a process of the kernel has neither
-	fields := procfs.Stat(pid)
+	fields := statFields(pid)
 	return len(fields) > endOfEnvironment && fields[memory] != "0" && fields[endOfEnvironment] == "0"
 }
 
@@ -79,7 +74,7 @@ func readEnvironment(pid int) ([]byte, error) {
 // look returns the parent and the group of a process, and whether it is running. A zombie
 // counts as ended, unless it has other threads: these still hold its locks and sockets.
 func look(pid int) (parent, group int, alive bool) {
-	fields := procfs.Stat(pid) // state, parent, group, …, the number of threads, …
+	fields := statFields(pid) // state, parent, group, …, the number of threads, …
 	if len(fields) < 18 {
 		return 0, 0, false
 	}
@@ -88,6 +83,17 @@ func look(pid int) (parent, group int, alive bool) {
 	threads, err3 := strconv.Atoi(fields[17])
 	ended := strings.Contains("ZXx", fields[0]) && threads <= 1
 	return parent, group, !ended && errors.Join(err1, err2, err3) == nil
+}
+
+// statFields returns the fields of /proc/PID/stat after the name, or nil if there is no such process. The library's
+// Proc.Stat lacks the end of the environment, and scans 42 fields, which would slow down each poll of all processes.
+func statFields(pid int) []string {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if err != nil {
+		return nil
+	}
+	// The format is "pid (name) state ppid pgrp …". The name may have any characters.
+	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 }
 
 // Alive reports whether a process is running.

@@ -1,23 +1,11 @@
-package procfs
+package tcptable
 
 import (
-	"bytes"
 	"iter"
 	"os"
 	"strconv"
 	"strings"
 )
-
-// Stat returns the fields of /proc/PID/stat after the name: the state, the parent, the group and so on. It is empty if
-// there is no such process.
-func Stat(pid int) []string {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return nil
-	}
-	// The format is "pid (name) state ppid pgrp …". The name may have any characters.
-	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-}
 
 // State is the state of a TCP socket.
 type State string
