@@ -69,15 +69,19 @@ func (a App) HasScheduler() bool { return a.hasScheduler }
 // Joinable reports whether the sidecar runs and accepts the sessions of "dapr run --join".
 func (a App) Joinable() bool { return a.joinable }
 
+func (c *Client) listPods(ctx context.Context, namespace string) (pods *corev1.PodList, err error) {
+	err = c.request(ctx, "list pods", func(ctx context.Context) (err error) {
+		pods, err = c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
+		return err
+	})
+	return pods, err
+}
+
 // Apps lists the pods that have a sidecar, sorted by namespace in descending order,
 // then by app id and pod. Scripts depend on that order. An empty namespace means all
 // namespaces.
 func (c *Client) Apps(ctx context.Context, namespace string) ([]App, error) {
-	var pods *corev1.PodList
-	err := c.request(ctx, "list pods", func(ctx context.Context) (err error) {
-		pods, err = c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
-		return err
-	})
+	pods, err := c.listPods(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -74,11 +74,7 @@ func (c *Client) whyNotReady(ctx context.Context, namespace string, w Workload) 
 
 // ownersOf returns the kinds and names of the workloads that have the pods of an app.
 func (c *Client) ownersOf(ctx context.Context, namespace, id string) ([]Workload, error) {
-	var pods *corev1.PodList
-	err := c.request(ctx, "list pods", func(ctx context.Context) (err error) {
-		pods, err = c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
-		return err
-	})
+	pods, err := c.listPods(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
