@@ -90,6 +90,24 @@ func (c *Component) validateType(d *decoder) {
 	d.problem("spec.type", "unknown category %q%s", category, hint)
 }
 
+// Setting returns the last entry of the metadata with a name, in any case. It is the zero value if there is none.
+func (c *Component) Setting(name string) (found NameValuePair) {
+	for _, p := range c.Spec.Metadata {
+		if strings.EqualFold(p.Name, name) {
+			found = p
+		}
+	}
+	return found
+}
+
+// Literal returns the value of a setting, or "" if it is missing or comes from elsewhere.
+func (c *Component) Literal(name string) string {
+	if value := c.Setting(name).Value; value != nil {
+		return string(*value)
+	}
+	return ""
+}
+
 // SecretStore returns the name of the secret store that must be open before
 // Resolve, or "" if the component refers to no secret. The fallback is used if
 // the component does not name a store.

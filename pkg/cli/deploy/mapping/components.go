@@ -31,7 +31,7 @@ func (r *resources) mapComponent(u *used, c *resource.Component) bool {
 	switch {
 	case typ == "state.sqlite" && isRisky:
 		u.place = r.replaceSQLite(c, u.dir)
-	case typ == "pubsub.jetstream" && setting(c, "natsURL").EnvRef == localbroker.URLVariable:
+	case typ == "pubsub.jetstream" && c.Setting("natsURL").EnvRef == localbroker.URLVariable:
 		u.place = r.replaceBroker(c, u.isDefault)
 	case strings.HasSuffix(typ, ".redis"):
 		u.place = r.moveRedis(c)
@@ -70,7 +70,7 @@ func (r *resources) retype(c *resource.Component, typ, version string, local ...
 // checkPaths refuses a component that needs a file of the project. An absolute path may be that of a volume.
 func (r *resources) checkPaths(c *resource.Component) {
 	for _, p := range c.Spec.Metadata {
-		for _, file := range pathsetting.In(c.Spec.Type, p.Name, literal(c, p.Name)) {
+		for _, file := range pathsetting.In(c.Spec.Type, p.Name, c.Literal(p.Name)) {
 			if !path.IsAbs(file.Name) && !file.MayBeSecret {
 				r.refuse("%s: %s of the Component %s names a file of this machine: mount a volume with the annotation dapr.io/volume-mounts, and give its absolute path with %s=PATH",
 					c.Source, p.Name, c.Name(), valueOf(c.Name(), p.Name))

@@ -22,8 +22,8 @@ type Component struct {
 }
 
 func isForActors(c *resource.Component) bool {
-	pair := setting(c, "actorStateStore")
-	return pair.EnvRef != "" || isSecret(pair) || kitstrings.IsTruthy(literal(c, "actorStateStore"))
+	pair := c.Setting("actorStateStore")
+	return pair.EnvRef != "" || isSecret(pair) || kitstrings.IsTruthy(c.Literal("actorStateStore"))
 }
 
 const addActorStore = `give it a state store with the setting actorStateStore: "true"`

@@ -18,8 +18,8 @@ const maxStoreName = 24
 
 // replaceSQLite gives each store its own tables in the project's PostgreSQL, as each has its own file on this machine.
 func (r *resources) replaceSQLite(c *resource.Component, dir string) place {
-	file, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(literal(c, "connectionString"), literal(c, "url")), "file:"), "?")
-	table := "the table " + cmp.Or(literal(c, "tableName"), "state") + " of "
+	file, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(c.Literal("connectionString"), c.Literal("url")), "file:"), "?")
+	table := "the table " + cmp.Or(c.Literal("tableName"), "state") + " of "
 	written := table + file
 	if !filepath.IsAbs(file) {
 		file = filepath.Join(dir, file)
@@ -64,7 +64,7 @@ var keyword = regexp.MustCompile(`(\w+)\s*=\s*'?([^\s';]*)`)
 // connectionOf returns the parameters that a component's file has for its connection, under the names of libpq. The
 // driver's parser does not fit, because it adds those of this process and of the user's home.
 func connectionOf(c *resource.Component) map[string]string {
-	text := cmp.Or(literal(c, "connectionString"), literal(c, "url"))
+	text := cmp.Or(c.Literal("connectionString"), c.Literal("url"))
 	parameters := make(map[string]string)
 	if text != "" {
 		parameters["host"] = "localhost"
@@ -84,8 +84,8 @@ func connectionOf(c *resource.Component) map[string]string {
 		parameters[strings.ToLower(match[1])] = match[2]
 	}
 	for _, name := range []string{"host", "hostaddr", "port", "database", "user"} {
-		if setting(c, name).Name != "" { // also if its value is a secret
-			parameters[name] = literal(c, name)
+		if c.Setting(name).Name != "" { // also if its value is a secret
+			parameters[name] = c.Literal(name)
 		}
 	}
 	return parameters
@@ -106,7 +106,7 @@ func tableSettings(c *resource.Component) [][2]string {
 func tablesOf(c *resource.Component) []string {
 	var tables []string
 	for _, s := range tableSettings(c) {
-		table := cmp.Or(literal(c, s[0]), s[1])
+		table := cmp.Or(c.Literal(s[0]), s[1])
 		if s[0] == "tablePrefix" {
 			table += categoryOf(c)
 		}

@@ -20,14 +20,14 @@ var redisConnection = []string{
 // replaceBroker moves a component of the local broker to the project's Redis.
 func (r *resources) replaceBroker(c *resource.Component, isDefault bool) place {
 	origin := "the local broker"
-	isNamespaced := func(p resource.NameValuePair) bool { return strings.Contains(literal(c, p.Name), "{namespace}") }
+	isNamespaced := func(p resource.NameValuePair) bool { return strings.Contains(c.Literal(p.Name), "{namespace}") }
 	if slices.ContainsFunc(c.Spec.Metadata, isNamespaced) {
 		origin = "the project's topics in the local broker"
 	}
 	if isDefault { // It stands for the Redis of Dapr's "dapr init", which many projects also name themselves.
 		origin = ""
 	}
-	if mode := literal(c, "concurrency"); mode != "" { // for Redis, this name means a number
+	if mode := c.Literal("concurrency"); mode != "" { // for Redis, this name means a number
 		remove(c, "concurrency")
 		setDefault(c, "concurrencyMode", mode)
 	}
@@ -38,7 +38,7 @@ func (r *resources) replaceBroker(c *resource.Component, isDefault bool) place {
 
 // moveRedis moves a component from a Redis on this machine to the project's. It leaves others unchanged.
 func (r *resources) moveRedis(c *resource.Component) place {
-	host := literal(c, "redisHost")
+	host := c.Literal("redisHost")
 	if strings.HasPrefix(host, ":") {
 		host = "localhost" + host
 	}
@@ -46,12 +46,12 @@ func (r *resources) moveRedis(c *resource.Component) place {
 	if r.isGiven(&c.Header, "redisHost") || !slices.ContainsFunc(hosts, address.isLocal) {
 		return place{}
 	}
-	port := cmp.Or(literal(c, "redisPort"), "6379")
+	port := cmp.Or(c.Literal("redisPort"), "6379")
 	if hosts[0].port != 0 {
 		port = strconv.Itoa(hosts[0].port)
 	}
 	remove(c, redisConnection...)
-	if r.options.Given.Redis.Own() == "" && r.options.Given.Redis.Image == "" && literal(c, "queryIndexes") != "" {
+	if r.options.Given.Redis.Own() == "" && r.options.Given.Redis.Image == "" && c.Literal("queryIndexes") != "" {
 		r.refuse("%s: queryIndexes of the Component %s needs Redis with JSON and search, which the project's Redis lacks: "+
 			"name an image that has them with --set redis.image=IMAGE, or your own server with --set redis.host=HOST:PORT", c.Source, c.Name())
 	}
@@ -62,7 +62,7 @@ func (r *resources) moveRedis(c *resource.Component) place {
 }
 
 func redisDB(c *resource.Component) int {
-	number, _ := strconv.Atoi(literal(c, "redisDB")) // the default is 0
+	number, _ := strconv.Atoi(c.Literal("redisDB")) // the default is 0
 	return number
 }
 
@@ -85,5 +85,5 @@ func otherRedisDB(components []*resource.Component, number int) (values []string
 // getsTopicPrefix reports whether the chart puts the namespace before the topics of a broker on the project's Redis.
 func (r *resources) getsTopicPrefix(c *resource.Component) bool {
 	_, isChosen := r.options.Given.Redis.KeyPrefixes[c.Name()]
-	return r.options.Given.Redis.Own() != "" && !isChosen && setting(c, "consumerID").Name == ""
+	return r.options.Given.Redis.Own() != "" && !isChosen && c.Setting("consumerID").Name == ""
 }

@@ -60,8 +60,8 @@ func fileKeyOf(store string) string { return store + ".json" }
 func (r *resources) mountSecrets(c *resource.Component, dir string) {
 	key := fileKeyOf(c.Name())
 	file := SecretFile{
-		Path:     pathsetting.Base{Home: r.options.Machine.Home, Dir: dir}.SecretsFile(literal(c, "secretsFile")),
-		Optional: kitstrings.IsTruthy(literal(c, "optional")),
+		Path:     pathsetting.Base{Home: r.options.Machine.Home, Dir: dir}.SecretsFile(c.Literal("secretsFile")),
+		Optional: kitstrings.IsTruthy(c.Literal("optional")),
 	}
 	replaceSetting(c, "secretsFile", path.Join(projectchart.SecretsDir, key))
 	first, isKnown := r.SecretFiles[key]
@@ -88,8 +88,8 @@ func (r *resources) checkLocalSecrets(one resource.Resource) {
 	// A file that cannot be read is reported when it is uploaded.
 	secrets, _ := secretsfile.Read(secretsfile.Settings{
 		SecretsFile:     file.Path,
-		NestedSeparator: literal(store.component(), "nestedSeparator"),
-		MultiValued:     kitstrings.IsTruthy(literal(store.component(), "multiValued")),
+		NestedSeparator: store.component().Literal("nestedSeparator"),
+		MultiValued:     kitstrings.IsTruthy(store.component().Literal("multiValued")),
 	})
 	for _, pair := range pairs {
 		if isSecret(pair) && slices.ContainsFunc(slices.Collect(maps.Values(secrets[pair.SecretKeyRef.Name])), namesThisMachine) {

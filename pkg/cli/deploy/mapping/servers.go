@@ -91,7 +91,7 @@ func (r *resources) wouldMerge(a, b *used) bool {
 
 // warnOfSplit names an SQLite store that shares its table with an earlier one only on this machine.
 func (r *resources) warnOfSplit(u *used, earlier []*used) {
-	hasOwnTables := func(u *used) bool { return literal(u.component(), "tablePrefix") == tablePrefixOf(u.Head().Name()) }
+	hasOwnTables := func(u *used) bool { return u.component().Literal("tablePrefix") == tablePrefixOf(u.Head().Name()) }
 	i := slices.IndexFunc(earlier, func(other *used) bool { return other.place.origin == u.place.origin && hasOwnTables(other) })
 	if i >= 0 && hasOwnTables(u) && !r.isGiven(u.Head(), "tablePrefix") {
 		first := earlier[i].Head().Name()

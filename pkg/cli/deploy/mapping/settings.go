@@ -12,30 +12,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
-// setting returns the zero value if the component lacks the setting.
-func setting(c *resource.Component, name string) (found resource.NameValuePair) {
-	for _, p := range c.Spec.Metadata {
-		if strings.EqualFold(p.Name, name) {
-			found = p
-		}
-	}
-	return found
-}
-
-// literal returns the value of a setting, or "" if it is missing or comes from elsewhere.
-func literal(c *resource.Component, name string) string {
-	if value := setting(c, name).Value; value != nil {
-		return string(*value)
-	}
-	return ""
-}
-
 func pairOf(name, value string) resource.NameValuePair {
 	return resource.NameValuePair{Name: name, Value: new(resource.Value(value))}
 }
 
 func setDefault(c *resource.Component, name, value string) {
-	if setting(c, name).Name == "" {
+	if c.Setting(name).Name == "" {
 		c.Spec.Metadata = append(c.Spec.Metadata, pairOf(name, value))
 	}
 }
@@ -177,7 +159,7 @@ func (r *resources) checkGivenSettings(c *resource.Component) {
 		case !reads(c, name):
 			known := catalog.Find(c.Spec.Type, c.Spec.Version).Settings
 			r.refuse("components.%s.settings.%s: the type %s has no such setting%s", c.Name(), name, c.Spec.Type, nearest.Hint(name, known))
-		case literal(c, name) != r.givenSettings(&c.Header)[name]:
+		case c.Literal(name) != r.givenSettings(&c.Header)[name]:
 			r.refuse("components.%s.settings.%s: the deployment chooses this setting: remove the value. For your own server, set postgres.connectionSecret or redis.host", c.Name(), name)
 		}
 	}

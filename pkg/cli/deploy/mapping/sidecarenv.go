@@ -43,7 +43,7 @@ func (r *resources) variablesOf(one resource.Resource) (names []string) {
 		case pair.Value == nil && pair.EnvRef != "":
 			names = append(names, pair.EnvRef)
 		case isSecret(pair) && isFromVariables:
-			names = append(names, literal(store.component(), "prefix")+pair.SecretKeyRef.Name)
+			names = append(names, store.component().Literal("prefix")+pair.SecretKeyRef.Name)
 		}
 	}
 	return names
@@ -55,7 +55,7 @@ func (r *resources) supplyStore(app runfile.App, store *resource.Component, mapp
 	names := slices.Concat(slices.Sorted(maps.Keys(mapped.Env)), slices.Sorted(maps.Keys(r.SecretEnv[app.AppID])), slices.Sorted(maps.Keys(given.Env)))
 	for _, name := range names {
 		isReserved := strings.HasPrefix(name, "DAPR_") || slices.Contains([]string{"APP_API_TOKEN", "NAMESPACE", "POD_NAME"}, name)
-		if isReserved || !strings.HasPrefix(name, literal(store, "prefix")) {
+		if isReserved || !strings.HasPrefix(name, store.Literal("prefix")) {
 			continue
 		}
 		if lack := r.supply(app, name, mapped); lack != "" {

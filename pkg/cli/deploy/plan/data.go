@@ -93,7 +93,7 @@ func (d *Data) add(c *resource.Component) {
 		s.Place["version"] = cmp.Or(c.Spec.Version, "v1")
 	}
 	for _, name := range placeSettings {
-		if place := d.placeIn(setting(c, name)); place != "" {
+		if place := d.placeIn(c.Setting(name)); place != "" {
 			s.Place[name] = place
 		}
 	}
@@ -106,7 +106,7 @@ func (d *Data) add(c *resource.Component) {
 	if s.Place["redisDB"] == "0" {
 		delete(s.Place, "redisDB")
 	}
-	s.Actors = kitstrings.IsTruthy(literal(c, "actorStateStore"))
+	s.Actors = kitstrings.IsTruthy(c.Literal("actorStateStore"))
 	s.InPostgres = slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == projectchart.PostgresVariable })
 	if s.InPostgres && s.Place["database"] == "postgres" { // It is the default of the bundled server's superuser.
 		delete(s.Place, "database")
@@ -143,23 +143,6 @@ func addressIn(text string) string {
 	text = text[strings.LastIndex(text, "@")+1:]
 	text, _, _ = strings.Cut(text, "?")
 	return secrettext.Mask(text)
-}
-
-// setting returns the zero value if the component lacks the setting.
-func setting(c *resource.Component, name string) (found resource.NameValuePair) {
-	for _, p := range c.Spec.Metadata {
-		if strings.EqualFold(p.Name, name) {
-			found = p
-		}
-	}
-	return found
-}
-
-func literal(c *resource.Component, name string) string {
-	if value := setting(c, name).Value; value != nil {
-		return string(*value)
-	}
-	return ""
 }
 
 // HasWorkflows reports whether an app has a store in which it can keep workflows.

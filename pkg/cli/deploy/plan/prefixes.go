@@ -58,7 +58,7 @@ var (
 // formerTablePrefix returns the entry of postgres.tablePrefixes that a store needs to keep its tables. A name that the
 // chart generates gets none, because an exported chart with it would give all namespaces the same tables.
 func (p *planner) formerTablePrefix(c *resource.Component) (prefix string, isNeeded bool) {
-	own := literal(c, "tablePrefix")
+	own := c.Literal("tablePrefix")
 	isOwnServer := p.Values.Postgres.Own() != ""
 	if p.isUnrecorded() { // That release added nothing to a name.
 		return own, isOwnServer
@@ -71,7 +71,7 @@ func (p *planner) formerTablePrefix(c *resource.Component) (prefix string, isNee
 		return "", false
 	}
 	if table := old.Place["tableName"]; table != "" { // The entry goes between the schema and the name.
-		own = cmp.Or(literal(c, "tableName"), "state")
+		own = cmp.Or(c.Literal("tableName"), "state")
 		inSchema := schema.FindString(own)
 		prefix, fits := strings.CutSuffix(strings.TrimPrefix(table, inSchema), strings.TrimPrefix(own, inSchema))
 		return prefix, fits && isOwnServer && prefix == ""
@@ -99,10 +99,10 @@ func (p *planner) formerKeyPrefix(c *resource.Component) (prefix string, isNeede
 	}
 	switch c.Spec.Type {
 	case "pubsub.redis":
-		namesNamespace := slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.Contains(literal(c, p.Name), "{namespace}") })
-		return "none", literal(c, "consumerID") != "" && !namesNamespace
+		namesNamespace := slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.Contains(c.Literal(p.Name), "{namespace}") })
+		return "none", c.Literal("consumerID") != "" && !namesNamespace
 	case "state.redis", "lock.redis":
-		prefix = cmp.Or(literal(c, "keyPrefix"), old.Place["keyPrefix"], "appid")
+		prefix = cmp.Or(c.Literal("keyPrefix"), old.Place["keyPrefix"], "appid")
 		return prefix, prefix != "namespace" || old.Actors
 	}
 	return "", false
