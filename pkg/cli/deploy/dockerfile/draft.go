@@ -18,6 +18,8 @@ type App struct {
 	Dir, Code, Top string
 	// Command is not empty, and is for Linux.
 	Command []string
+	// PythonPath is the value of the variable PYTHONPATH.
+	PythonPath string
 }
 
 // Draft is a Dockerfile for an App. Like that of a new project, it has the language's tools, and no command.

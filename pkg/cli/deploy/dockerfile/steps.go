@@ -36,6 +36,12 @@ func (s *steps) addPython(app App, dir string) bool {
 	if strings.Contains(textOf(app.Code, "*.py"), "sys.path.") {
 		s.include(app.Top, app.Top)
 	}
+	// An absolute entry names a directory of the image.
+	for entry := range strings.SplitSeq(app.PythonPath, ":") {
+		if !path.IsAbs(entry) {
+			s.include(filepath.Join(app.Dir, entry), app.Top)
+		}
+	}
 	for _, match := range parentRequirement.FindAllStringSubmatch(textOf(dir, "requirements.txt", "pyproject.toml"), -1) {
 		s.include(filepath.Join(dir, match[1]), app.Top)
 	}

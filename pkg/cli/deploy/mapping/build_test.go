@@ -146,6 +146,17 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 		"no declared dependencies":    {repository{}, drafted, "No file declares the dependencies"},
 		"a finished image as a value": {repository{api: projectchart.App{Image: "a"}}, "", ""},
 
+		"a search path of Python": {
+			repository{apps: []string{"{appID: api, appDirPath: api, command: [python, a.py], env: {PYTHONPATH: ../web}}"}}, "shop-api: Dockerfile.api [python a.py] /app/api", "Write Dockerfile.api",
+		},
+		"one in a value": {
+			repository{apps: []string{"{appID: api, appDirPath: api, command: [python, a.py]}"}, api: projectchart.App{Env: texts{"PYTHONPATH": ".:.."}}},
+			"shop-api: Dockerfile.api [python a.py] /app/api", "Write Dockerfile.api",
+		},
+		"one inside the app or the image": {
+			repository{apps: []string{"{appID: api, appDirPath: api, command: [python, a.py], env: {PYTHONPATH: 'src:/opt/lib'}}"}}, "shop-api: api/Dockerfile [python a.py]", "Write api/Dockerfile",
+		},
+
 		"an app in its build's output": {repository{apps: inTarget, files: texts{"api/pom.xml": ""}}, "shop-api: api/Dockerfile [java -jar api.jar] /app/target", "Write api/Dockerfile for Java"},
 		"the same, with a Dockerfile":  {repository{apps: inTarget, files: texts{"api/pom.xml": "", "api/Dockerfile": "FROM maven\nCOPY pom.xml .\nCMD a\n"}}, "shop-api: api/Dockerfile []", ""},
 		"a jar that is not built yet": {

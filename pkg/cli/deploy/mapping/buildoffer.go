@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/dockerfile"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // Edit is a change of the user's files that the builds need. It changes no line that exists.
@@ -81,7 +83,8 @@ func (p *Project) hasOtherCodeBelow(app runfile.App, draft *dockerfile.Draft) bo
 }
 
 func (p *Project) draftFor(app runfile.App, command []string) *dockerfile.Draft {
-	return dockerfile.DraftFor(dockerfile.App{Dir: app.Dir, Code: codeDir(app), Top: p.topOf(app), Command: command})
+	pythonPath := cmp.Or(p.givenTo(app).Env["PYTHONPATH"], environ.Get(app.Env, "PYTHONPATH"))
+	return dockerfile.DraftFor(dockerfile.App{Dir: app.Dir, Code: codeDir(app), Top: p.topOf(app), Command: command, PythonPath: pythonPath})
 }
 
 // offerIgnoreFile keeps the laptop's packages and compiled files out of a draft's image, unless the user has such a file.
