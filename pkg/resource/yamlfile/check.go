@@ -12,6 +12,8 @@ import (
 const (
 	// maxDepth limits the nesting of lists and mappings.
 	maxDepth = 100
+	// maxKeys limits the keys of a mapping, because the library compares each with all others.
+	maxKeys = 5000
 	// maxCopies limits the values that the aliases of a file stand for. A text counts once more for
 	// each bytesOfCopy.
 	maxCopies   = 100_000
@@ -63,6 +65,8 @@ func (c *checker) visit(n *yaml.Node) (extent, *Error) {
 	switch {
 	case len(c.path)+size.depth > maxDepth:
 		return size, &Error{Line: n.Line, Message: fmt.Sprintf("lists and mappings are nested too deeply: the limit is %d levels", maxDepth)}
+	case n.Kind == yaml.MappingNode && len(n.Content) > 2*maxKeys:
+		return size, &Error{Line: n.Line, Message: fmt.Sprintf("the mapping has too many keys: the limit is %d", maxKeys)}
 	case n.Style&yaml.TaggedStyle != 0 && !slices.Contains(knownTags, n.Tag) && c.doc.Err == nil:
 		c.doc.Err = &Error{Line: n.Line, Field: c.field(), Message: `unknown tag; put a value that starts with "!" in quotes`}
 	}

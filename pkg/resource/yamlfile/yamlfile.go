@@ -124,6 +124,8 @@ func syntaxError(err error, p part) *Error {
 		text = `a value that starts with "*" names no anchor; put it in quotes`
 	case text == "did not find expected alphabetic or numeric character": // in the name of an anchor, as in *.log
 		text = `a value that starts with "*" or "&" names no anchor; put it in quotes`
+	case text == "found character that cannot start any token":
+		text = "indent with spaces and not with tabs, and put a value that starts with @, % or ` in quotes"
 	case strings.Contains(text, "expected"), strings.HasSuffix(text, "not allowed in this context"):
 		text = "check the indentation, and look for a missing colon, quote or bracket (" + text + ")"
 	}

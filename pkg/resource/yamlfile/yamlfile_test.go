@@ -20,7 +20,10 @@ func TestEmptyDocumentsAreLeftOut(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	aliases := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
+	aliases, keys := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n", ""
+	for i := range 5001 {
+		keys += fmt.Sprintf("%d,", i)
+	}
 	for i := range 9 {
 		aliases += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 10))
 	}
@@ -28,8 +31,9 @@ func TestRefusals(t *testing.T) {
 		"---\na: !abc def\n": `line 2: unknown tag; put a value that starts with "!" in quotes`,
 		"a: [*.log]\n":       `line 1: invalid YAML, here or just below: a value that starts with "*" or "&" names no anchor; put it in quotes`,
 		"a: *secret\n":       `line 1: invalid YAML, here or just below: a value that starts with "*" names no anchor; put it in quotes`,
-		"a:\n\tb: 1\n":       "line 2: invalid YAML, here or just below: found character that cannot start any token",
+		"a:\n\tb: 1\n":       "line 2: invalid YAML, here or just below: indent with spaces and not with tabs, and put a value that starts with @, % or ` in quotes",
 		"a: &a [*a]\n":       "line 1: an alias stands inside its own anchor",
+		"{" + keys + "}":     "line 1: the mapping has too many keys: the limit is 5000",
 		aliases:              "line 5: the aliases of the file stand for too many values: the limit is 100000",
 		strings.Repeat("[", 200) + strings.Repeat("]", 200): "line 1: lists and mappings are nested too deeply: the limit is 100 levels",
 	} {
