@@ -28,6 +28,8 @@ type Project struct {
 	SecretFiles map[string]SecretFile
 	// SecretEnv has the variables of the envFiles, by app ID.
 	SecretEnv map[string]map[string]string
+	// SidecarNeeds has the variables that the settings of an app's resources name, by app ID.
+	SidecarNeeds map[string][]string
 	// Warnings are about what differs from this machine.
 	Warnings []string
 
@@ -77,7 +79,7 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 	p := &Project{
 		Name: name, Dir: filepath.Dir(file.Path), options: o,
 		Values: projectchart.Values{Images: map[string]string{}, Apps: map[string]projectchart.App{}},
-		Builds: map[string]Build{}, SecretFiles: map[string]SecretFile{}, SecretEnv: map[string]map[string]string{},
+		Builds: map[string]Build{}, SecretFiles: map[string]SecretFile{}, SecretEnv: map[string]map[string]string{}, SidecarNeeds: map[string][]string{},
 	}
 	p.nameApps(file.Apps)
 	r := p.loadResources(file)

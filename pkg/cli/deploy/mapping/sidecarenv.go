@@ -19,6 +19,7 @@ func (r *resources) supplySidecar(app runfile.App, config *resource.Configuratio
 	for _, one := range own {
 		h := one.Head()
 		for _, name := range r.variablesOf(one) {
+			r.SidecarNeeds[app.AppID] = append(r.SidecarNeeds[app.AppID], name)
 			if lack := r.supply(app, name, mapped); lack != "" {
 				r.refuse("%s: the %s %s reads the variable %s, but %s", h.Source, h.Kind, h.Name(), name, lack)
 			}
@@ -91,7 +92,7 @@ func (r *resources) supply(app runfile.App, name string, mapped *projectchart.Ap
 	if !isPlain {
 		value, isPlain = mapped.Env[name]
 	}
-	// As for the app, the user's Secret comes before that of the envFile.
+	// As for the app, the user's Secret comes before that of the envFile. The plan of a deployment corrects this by their keys.
 	secret := *cmp.Or(given.EnvSecret, new(""))
 	if _, isInFile := r.SecretEnv[app.AppID][name]; isInFile {
 		secret = cmp.Or(secret, projectchart.EnvSecret(r.Name, app.AppID))

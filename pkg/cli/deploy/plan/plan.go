@@ -74,7 +74,7 @@ type Cluster struct {
 	IsUnrecorded bool
 	// Replicas has the current number of each app's Deployment.
 	Replicas map[string]int
-	// Claims are those of the bundled servers, and Secrets those beside the release, by name.
+	// Claims are those of the bundled servers, and Secrets those beside the release and each envSecret, by name.
 	Claims  []corev1.PersistentVolumeClaim
 	Secrets map[string]Secret
 }
@@ -172,6 +172,7 @@ func (p *planner) chooseValues() (err error) {
 		p.planSecrets()
 		p.planLosses()
 		p.planReplicas()
+		p.changeApps(p.planSidecarSecrets)
 	}
 	p.Tree, err = p.Values.Tree()
 	return err

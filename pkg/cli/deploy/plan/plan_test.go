@@ -230,6 +230,46 @@ func TestAnUploadDeletesNoKey(t *testing.T) {
 	}
 }
 
+func TestASidecarGetsAVariableFromTheSecretThatHasIt(t *testing.T) {
+	const own = "defaults.envSecret=production"
+	binding := component("pay", "bindings.http", is("url", "https://pay.example.com"), "{name: securityToken, envRef: KEY}")
+	variables := component("env", "secretstores.local.env")
+	for name, c := range map[string]struct {
+		resource, set string
+		// holders are the Secrets that have the key.
+		holders string
+		flags   plan.Flags
+		// from is the sidecar's Secret, or "" if it does not get the variable.
+		from, refusal string
+	}{
+		"the envFile's":              {resource: binding, set: own, holders: "shop-env-orders", from: "shop-env-orders"},
+		"an upload":                  {resource: binding, set: own, flags: plan.Flags{UploadSecrets: true}, from: "shop-env-orders"},
+		"the user's":                 {resource: binding, set: own, holders: "production", from: "production"},
+		"both":                       {resource: binding, set: own, holders: "shop-env-orders production", from: "production"},
+		"neither":                    {resource: binding, set: own, refusal: "reads the variable KEY, which the cluster lacks: add --upload-secrets, or put it into the Secret production"},
+		"no upload":                  {resource: binding, refusal: "put it into the Secret shop-env-orders"},
+		"no pod":                     {resource: binding, flags: plan.Flags{NoStart: true}},
+		"a store with the envFile's": {resource: variables, set: own, holders: "shop-env-orders", from: "shop-env-orders"},
+		"a store with neither":       {resource: variables, set: own},
+	} {
+		t.Run(name, func(t *testing.T) {
+			facts := version{files: files{"dapr.yaml": runFile("shop", "orders"), "app.env": "KEY=test\n", "resources/a.yaml": c.resource}, set: c.set}.facts(t)
+			facts.Flags = c.flags
+			for holder := range strings.FieldsSeq(c.holders) {
+				facts.Cluster.Secrets[holder] = plan.Secret{Data: map[string][]byte{"KEY": []byte("live")}}
+			}
+			p, err := plan.Of(t.Context(), facts)
+			if c.refusal != "" {
+				require.ErrorContains(t, err, c.refusal)
+				return
+			}
+			require.NoError(t, err)
+			assert.Equal(t, c.from, p.Values.Apps["orders"].SidecarSecrets["KEY"])
+			assert.Equal(t, c.from == "", strings.Contains(strings.Join(p.Warnings, "\n"), "does not get KEY"))
+		})
+	}
+}
+
 func TestChangedSecretsRestartTheApps(t *testing.T) {
 	for _, name := range []string{"shop-env-orders", "shop-files"} {
 		facts := version{}.facts(t)

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -86,6 +87,7 @@ func (p *planner) planVariables(appID string) {
 		}
 	}
 	if !p.UploadSecrets {
+		missing = slices.DeleteFunc(missing, func(variable string) bool { return p.secretWith(appID, variable) != "" })
 		if len(missing) > 0 {
 			p.warn("The app %s does not get %s from its envFile: add --upload-secrets, or put the cluster's own values into the Secret %s", appID, strings.Join(missing, ", "), name)
 		}
@@ -94,6 +96,39 @@ func (p *planner) planVariables(appID string) {
 	p.checkReplaced(name, replaced)
 	for _, variable := range slices.Concat(missing, replaced) {
 		p.upload(name, variable, []byte(variables[variable]))
+	}
+}
+
+// secretWith names the Secret from which an app gets a variable after the upload, or returns "" if none has it.
+func (p *planner) secretWith(appID, variable string) string {
+	own := *cmp.Or(p.Values.App(appID).EnvSecret, new(""))
+	for _, name := range []string{own, projectchart.EnvSecret(p.Project.Name, appID)} {
+		_, isStored := p.Cluster.Secrets[name].Data[variable]
+		_, isUploaded := p.Uploads[name][variable]
+		if isStored || isUploaded {
+			return name
+		}
+	}
+	return ""
+}
+
+// planSidecarSecrets lets a sidecar take each variable from the same Secret as its app, because its container would not
+// start with a key that is missing.
+func (p *planner) planSidecarSecrets(appID string, app *projectchart.App) {
+	hasPods := *cmp.Or(p.Values.App(appID).Replicas, new(1)) > 0
+	for _, variable := range slices.Sorted(maps.Keys(app.SidecarSecrets)) {
+		if name := p.secretWith(appID, variable); name != "" {
+			app.SidecarSecrets[variable] = name
+			continue
+		}
+		if hasPods && slices.Contains(p.Project.SidecarNeeds[appID], variable) {
+			fix := "put it into the Secret " + app.SidecarSecrets[variable]
+			if _, isInFile := p.Project.SecretEnv[appID][variable]; isInFile {
+				fix = "add --upload-secrets, or " + fix
+			}
+			p.refuse("the sidecar of %s reads the variable %s, which the cluster lacks: %s", appID, variable, fix)
+		}
+		delete(app.SidecarSecrets, variable)
 	}
 }
 

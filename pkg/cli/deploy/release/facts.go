@@ -94,6 +94,9 @@ func (d *Deployment) readSecrets(ctx context.Context) error {
 	names := []string{projectchart.PasswordsSecret(d.Name), projectchart.FilesSecret(d.Name)}
 	for appID := range d.Project.Values.Apps {
 		names = append(names, projectchart.EnvSecret(d.Name, appID))
+		if own := d.Facts.Overrides.Given.App(appID).EnvSecret; own != nil && *own != "" {
+			names = append(names, *own)
+		}
 	}
 	d.Facts.Cluster.Secrets = make(map[string]plan.Secret)
 	for _, name := range names {
