@@ -37,6 +37,8 @@ type observation struct {
 	replicas []replica
 	// hasActorStore is false if the app can have no workflows.
 	hasActorStore bool
+	// refusesService says that the app does not listen on the address that its Service calls.
+	refusesService bool
 	// working has instances that need a worker, and stalled those that have stalled and are younger than the pods.
 	working, stalled []workflowapi.Instance
 }
@@ -62,6 +64,7 @@ func (c Checker) Faults(ctx context.Context, appIDs []string, objects []*unstruc
 		if err != nil {
 			return faults, fmt.Errorf("ask the sidecars of %s: %w", appID, err)
 		}
+		o.refusesService = c.refusesService(ctx, own[0].Pod, objects)
 		faults = append(faults, o.faults(requiredComponents(objects, appID))...)
 	}
 	return faults, nil
@@ -128,6 +131,10 @@ func (o observation) faults(components []string) (faults []Fault) {
 				add(false, "calls the component %s, which the project does not give it", missing.Name)
 			}
 		}
+	}
+	isDown := slices.ContainsFunc(o.replicas, func(r replica) bool { return r.AppIsDown })
+	if o.refusesService && !isDown {
+		add(false, "refuses the connections of its Service, so let it listen on 0.0.0.0, which is in APP_HOST")
 	}
 	if o.hasWorker() && !o.hasActorStore {
 		add(false, `has a workflow worker, but no state store with "actorStateStore: true"`)

@@ -74,6 +74,7 @@ func TestFaults(t *testing.T) {
 		{change: missing(symptom.Component, "ledger"), fault: "calls the component ledger, which the project does not give it"},
 		{change: stalled("the workflow Checkout is not registered"), fault: "is asked for the workflow Checkout, which its worker has not registered"},
 		{change: func(o *observation) { o.hasActorStore = false }, fault: `has a workflow worker, but no state store with "actorStateStore: true"`},
+		{change: func(o *observation) { o.refusesService = true }, fault: "refuses the connections of its Service, so let it listen on 0.0.0.0, which is in APP_HOST"},
 		{change: working("Checkout"), fault: "has unfinished workflows, but no worker", mayPass: true},
 		{change: func(o *observation) { o.replicas[0].Components = nil }, fault: "has not loaded the component statestore", mayPass: true},
 		{change: func(o *observation) { o.replicas[0].AppIsDown = true }, fault: "fails its health check, or has closed its port", mayPass: true},
