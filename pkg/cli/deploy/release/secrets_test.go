@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 )
 
 // withSecret returns a deployment into a cluster that has one of the project's Secrets, and a function that reads it.
@@ -46,4 +47,12 @@ func TestANewPasswordKeepsTheOthers(t *testing.T) {
 	require.NoError(t, d.addPasswords(t.Context()))
 	require.Equal(t, "old", string(stored()["KEY"]))
 	require.NotEmpty(t, stored()["token"])
+}
+
+func TestThePlanGetsTheKeysOfAnEnvSecret(t *testing.T) {
+	d, _ := withSecret(t, "production")
+	d.Project.Values.Apps = map[string]projectchart.App{"orders": {}}
+	d.Facts.Overrides.Given.Defaults.EnvSecret = new("production")
+	require.NoError(t, d.readSecrets(t.Context()))
+	require.Contains(t, d.Facts.Cluster.Secrets["production"].Data, "KEY")
 }
