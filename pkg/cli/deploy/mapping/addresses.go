@@ -101,7 +101,7 @@ func (r *resources) checkAddresses(one resource.Resource) {
 		switch text := string(*pair.Value); {
 		case namesThisMachine(text):
 			r.refuse("%s: %s of the %s %s names this machine, which a deployed sidecar cannot reach: %s", h.Source, pair.Name, h.Kind, h.Name(), fix)
-		case hasShortHost(pair.Name, text):
+		case hasShortHost(pair.Name, text) && !r.namesService(text):
 			r.warn("%s: %s of the %s %s names a host without a domain, which the project does not provide. Unless it exists beside the project, %s",
 				h.Source, pair.Name, h.Kind, h.Name(), fix)
 		}

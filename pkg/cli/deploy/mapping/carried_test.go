@@ -170,6 +170,16 @@ func TestASidecarGetsTheVariablesThatItsResourcesRead(t *testing.T) {
 	assert.Equal(t, []resource.SecretsScope{{StoreName: "env", DeniedSecrets: []string{"PROJECT_POSTGRES", "PROJECT_REDIS"}}}, configurationOf(t, p, "a").Secrets.Scopes)
 }
 
+func TestAResourceMayNameTheServiceOfAnApp(t *testing.T) {
+	given := withApps("appID: api, appPort: 0")
+	given["resources/a.yaml"] = component("c", "bindings.http", "{name: url, value: 'http://api'}")
+	for set, warns := range map[string]bool{"apps.api.service=ClusterIP": false, "apps.api.replicas=1": true} {
+		p, err := project(t, given, set)
+		require.NoError(t, err)
+		assert.Equal(t, warns, strings.Contains(strings.Join(p.Warnings, "\n"), "without a domain"), set)
+	}
+}
+
 func TestOnlyTheProjectMayInvokeItsApps(t *testing.T) {
 	given := withApps("appID: orders, appPort: 0", "appID: orders, appPort: 0", "appID: web, appPort: 0, configFilePath: web.yaml")
 	dir := writeShop(t, plus(given, "web.yaml", document("Configuration", "{name: c}", "{accessControl: {trustDomain: front}}")))
