@@ -1,7 +1,7 @@
 // Package pubsub is the building block that publishes events to topics, and passes the events of subscribed topics to the app.
 //
-// This package has the APIs, the app's list of subscriptions, and the names that drivers use. The packages below internal
-// do the rest, and docs/contributing/pubsub.md follows an event through them.
+// This package has the APIs and the app's list of subscriptions. The packages below it do the rest, and
+// docs/contributing/pubsub.md follows an event through them.
 //
 // An event is acknowledged to the broker only when the event is handled, is a dead letter, or is reported as dropped.
 // Until then, the broker or the sidecar retries the event.

@@ -37,7 +37,7 @@ type Backup struct {
 	Unreadable []error
 	// SchedulerID identifies the exported data, or is empty if the file does not.
 	SchedulerID string
-	// Deprecated: only the files of older releases have a Lineage. Compare SchedulerID.
+	// Lineage is only in the files from before SchedulerID, which is the one to compare.
 	Lineage string
 }
 
