@@ -12,9 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/binding"
-	"github.com/hyperdapr/dapr/pkg/drivers/binding/library"
-	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -118,10 +115,4 @@ func testSlowStorageQueueHandler(t *testing.T, storage servers.AzureStorage, que
 	next(t, b.events).respond(http.StatusOK, "")
 	require.Equal(t, "DELETE 204 No Content", next(t, changes), "no request uses an outdated receipt")
 	assert.NotContains(t, b.log.String(), "error")
-}
-
-func TestAReplicaWhoseAppIsDownHidesNoEvent(t *testing.T) {
-	log := telemetry.ForDriver(telemetry.Discard())
-	assert.Implements(t, (*binding.Durable)(nil), library.NewSQS(log))
-	assert.Implements(t, (*binding.Durable)(nil), library.NewStorageQueues(log))
 }

@@ -66,6 +66,14 @@ var errAppDown = errors.New("the app is away, so its events wait at the broker")
 
 func isLastResort(s app.State) bool { return s.Rules().Events == app.LastResort }
 
+type appKey struct{}
+
+// AppIsDown reports, for the context of a driver's Read, whether its events wait in the sidecar for the app's return.
+func AppIsDown(ctx context.Context) bool {
+	channel, ok := ctx.Value(appKey{}).(*app.Channel)
+	return ok && isLastResort(channel.State())
+}
+
 // keepReading reads the events of a binding until the context ends, and starts again if the driver asks for that.
 func (b *Block) keepReading(ctx context.Context, name string, in *binding) {
 	state, remove := b.statuses.Add(name, "", in.spec.Hider())
@@ -102,8 +110,9 @@ func (b *Block) read(ctx context.Context, name string, in *binding, state *drive
 	eventCtx, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
 	defer context.AfterFunc(ctx, func() { b.o.AfterGrace(b.o.Grace+time.Second, cut) })()
+	driverCtx := context.WithValue(b.reportingDrops(ctx, name, in), appKey{}, b.o.App)
 	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) error {
-		err := in.input.Read(b.reportingDrops(ctx, name, in), func(source context.Context, event *contrib.ReadResponse) ([]byte, error) {
+		err := in.input.Read(driverCtx, func(source context.Context, event *contrib.ReadResponse) ([]byte, error) {
 			eventCtx, release := in.eventContext(eventCtx, source)
 			defer release()
 			var response []byte

@@ -56,9 +56,12 @@ func TestAnEventDoesNotFailWhileTheAppIsAway(t *testing.T) {
 type countedQueue struct {
 	queue
 	readers atomic.Int32
+	// appIsDown asks the context of the last reader.
+	appIsDown atomic.Pointer[func() bool]
 }
 
 func (q *countedQueue) Read(ctx context.Context, _ contrib.Handler) error {
+	q.appIsDown.Store(new(func() bool { return binding.AppIsDown(ctx) }))
 	q.readers.Add(1)
 	context.AfterFunc(ctx, func() { q.readers.Add(-1) })
 	return nil
@@ -87,11 +90,14 @@ func TestOnlyADurableBindingIsNotReadWhileTheAppIsDown(t *testing.T) {
 	running.Go(func() { b.Receive(t.Context()) })
 	bothAreRead := func() bool { return durable.readers.Load() == 1 && volatile.readers.Load() == 1 }
 	eventually.True(t, bothAreRead, "both are read")
+	appIsDown := *volatile.appIsDown.Load()
+	require.False(t, appIsDown())
 
 	away.Store(true)
 	channel.NoteProcess(t.Context())
 	eventually.True(t, func() bool { return durable.readers.Load() == 0 }, "the durable one is left to other replicas")
 	require.EqualValues(t, 1, volatile.readers.Load())
+	require.True(t, appIsDown(), "so a driver stops hiding its event from other replicas")
 
 	away.Store(false)
 	eventually.True(t, bothAreRead, "both are read again")

@@ -8,6 +8,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/blocks/binding"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -24,9 +25,13 @@ func newHider(l logger.Logger) *hider {
 	return &hider{log: l, warning: rate.Sometimes{Interval: time.Hour}}
 }
 
-// keepHidden calls extend three times in each visibility timeout until ctx ends, so one failure does no harm.
+// keepHidden calls extend three times in each visibility timeout until ctx ends, so one failure does no harm. While the app
+// is down, the timeout expires, and another replica can take the event.
 func (h *hider) keepHidden(ctx context.Context, timeout time.Duration, extend func() error) {
 	for timeout > 0 && backoff.Sleep(ctx, timeout/3) {
+		if binding.AppIsDown(ctx) {
+			continue
+		}
 		if err := extend(); err != nil {
 			h.warn(ctx, err)
 		}
@@ -41,9 +46,6 @@ func (h *hider) warn(ctx context.Context, err error) {
 		})
 	}
 }
-
-// KeepsUnreadEvents implements the block's Durable. A replica whose app is down would otherwise hide its event from the others.
-func (*hider) KeepsUnreadEvents() {}
 
 // besideHandler runs f until stop, which waits for it. The context of f outlives that of Read, as a running event does.
 func besideHandler(ctx context.Context, f func(context.Context)) (stop func()) {
