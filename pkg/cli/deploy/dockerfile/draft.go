@@ -32,6 +32,8 @@ type Draft struct {
 	Ignored []string
 	// HasManifest is false if no file declares the app's dependencies, so that the image has none.
 	HasManifest bool
+	// Outside has the paths that the app uses and no context can have, because they are not below App.Top.
+	Outside []string
 }
 
 // language says how to recognize and to build an app. Its name is that of "dapr new".
@@ -58,6 +60,7 @@ type language struct {
 type steps struct {
 	// context has all that the app needs. version replaces that at the end of the base's tag, unless it is "".
 	context, version string
+	outside          []string
 	// tools runs as root. dependencies runs before the code is copied. build has the shell commands that run after that.
 	tools, dependencies, build []string
 }
@@ -163,7 +166,7 @@ func (l language) draft(app App, dir string) *Draft {
 	}
 	lines = append(lines, draftShare)
 	ignored := slices.Concat([]string{".git", "**/.dapr", "**/*.env", "**/.env.*", "**/secrets.json", "**/*.state", "**/*.backup"}, l.outputs)
-	return &Draft{Language: l.title, Dir: s.context, Text: strings.Join(lines, "\n") + "\n", Ignored: ignored, HasManifest: has(dir, l.manifests...)}
+	return &Draft{Language: l.title, Dir: s.context, Text: strings.Join(lines, "\n") + "\n", Ignored: ignored, HasManifest: has(dir, l.manifests...), Outside: s.outside}
 }
 
 // run returns the instruction for shell commands whose files the group may change too.

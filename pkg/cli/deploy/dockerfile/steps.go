@@ -174,6 +174,7 @@ func (s *steps) include(name, top string) {
 			return
 		}
 	}
+	s.outside = append(s.outside, name)
 }
 
 // javaVersion matches a version after the default, in the settings of Maven or Gradle.

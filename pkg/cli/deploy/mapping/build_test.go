@@ -153,6 +153,9 @@ func TestBuildAndCommandOfAnApp(t *testing.T) {
 			repository{apps: []string{"{appID: api, appDirPath: api, command: [python, a.py]}"}, api: projectchart.App{Env: texts{"PYTHONPATH": ".:.."}}},
 			"shop-api: Dockerfile.api [python a.py] /app/api", "Write Dockerfile.api",
 		},
+		"one above the run file": {
+			repository{apps: []string{"{appID: api, appDirPath: api, command: [python, a.py], env: {PYTHONPATH: ../../libs}}"}}, "shop-api: api/Dockerfile [python a.py]", "libs, which its image lacks",
+		},
 		"one inside the app or the image": {
 			repository{apps: []string{"{appID: api, appDirPath: api, command: [python, a.py], env: {PYTHONPATH: 'src:/opt/lib'}}"}}, "shop-api: api/Dockerfile [python a.py]", "Write api/Dockerfile",
 		},

@@ -55,6 +55,9 @@ func (p *Project) offerDockerfile(app runfile.App) *candidate {
 	if !draft.HasManifest {
 		p.warn("No file declares the dependencies of the app %s, so its image has none. If it imports a package, declare that, and install it in the Dockerfile", name)
 	}
+	for _, missing := range draft.Outside {
+		p.warn("The app %s uses %s, which its image lacks, because a build reaches nothing outside %s. Move it there, or write the Dockerfile yourself", name, missing, p.topOf(app))
+	}
 	file := filepath.Join(draft.Dir, plainNames[0])
 	isTaken := dockerfile.In(draft.Dir, plainNames...) != "" || !slices.Contains([]string{"", draft.Text}, p.addedTo(file))
 	if isTaken || draft.Dir != runfile.SourceDir(app.Dir) || p.hasOtherCodeBelow(app, draft) {

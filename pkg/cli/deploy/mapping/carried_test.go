@@ -178,6 +178,11 @@ func TestAResourceMayNameTheServiceOfAnApp(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, warns, strings.Contains(strings.Join(p.Warnings, "\n"), "without a domain"), set)
 	}
+
+	given["resources/a.yaml"] = component("c", "bindings.http", "{name: url, value: 'http://api:8000'}")
+	p, err := project(t, given, "apps.api.service=ClusterIP")
+	require.NoError(t, err)
+	assert.Contains(t, strings.Join(p.Warnings, "\n"), "without a domain", "the Service has only port 80")
 }
 
 func TestOnlyTheProjectMayInvokeItsApps(t *testing.T) {

@@ -48,11 +48,14 @@ func (p *Project) mapVariables(app runfile.App) projectchart.Texts {
 	return env
 }
 
+// servicePort is the only port of an app's Service in the chart.
+const servicePort = 80
+
 // namesService reports whether a text has the address of the Service of one of the apps.
 func (p *Project) namesService(text string) bool {
 	return slices.ContainsFunc(p.apps, func(app runfile.App) bool {
 		hasService := app.CreateService || p.givenTo(app).Service != ""
-		return hasService && slices.ContainsFunc(addressesIn(text), func(a address) bool { return a.host == app.AppID })
+		return hasService && slices.ContainsFunc(addressesIn(text), func(a address) bool { return a.host == app.AppID && cmp.Or(a.port, servicePort) == servicePort })
 	})
 }
 
