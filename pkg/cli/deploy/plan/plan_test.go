@@ -248,6 +248,7 @@ func TestASidecarGetsAVariableFromTheSecretThatHasIt(t *testing.T) {
 		"both":                       {resource: binding, set: own, holders: "shop-env-orders production", from: "production"},
 		"neither":                    {resource: binding, set: own, refusal: "reads the variable KEY, which the cluster lacks: add --upload-secrets, or put it into the Secret production"},
 		"no upload":                  {resource: binding, refusal: "put it into the Secret shop-env-orders"},
+		"no replica":                 {resource: binding, set: "defaults.replicas=0", refusal: "put it into the Secret shop-env-orders"},
 		"no pod":                     {resource: binding, flags: plan.Flags{NoStart: true}},
 		"a store with the envFile's": {resource: variables, set: own, holders: "shop-env-orders", from: "shop-env-orders"},
 		"a store with neither":       {resource: variables, set: own},

@@ -115,13 +115,13 @@ func (p *planner) secretWith(appID, variable string) string {
 // planSidecarSecrets lets a sidecar take each variable from the same Secret as its app, because its container would not
 // start with a key that is missing.
 func (p *planner) planSidecarSecrets(appID string, app *projectchart.App) {
-	hasPods := *cmp.Or(p.Values.App(appID).Replicas, new(1)) > 0
 	for _, variable := range slices.Sorted(maps.Keys(app.SidecarSecrets)) {
 		if name := p.secretWith(appID, variable); name != "" {
 			app.SidecarSecrets[variable] = name
 			continue
 		}
-		if hasPods && slices.Contains(p.Project.SidecarNeeds[appID], variable) {
+		// Another deployment follows --no-start, whereas an app without replicas can be scaled up at any time.
+		if !p.NoStart && slices.Contains(p.Project.SidecarNeeds[appID], variable) {
 			fix := "put it into the Secret " + app.SidecarSecrets[variable]
 			if _, isInFile := p.Project.SecretEnv[appID][variable]; isInFile {
 				fix = "add --upload-secrets, or " + fix
