@@ -128,7 +128,7 @@ func (d *document) add(mistakes []*Error) {
 // unreadable converts an error of package textfile.
 func unreadable(file string, err error) *Error {
 	if e, ok := errors.AsType[*textfile.EncodingError](err); ok {
-		return &Error{File: file, Line: e.Line, Message: "not text in UTF-8 or UTF-16; save the file as UTF-8"}
+		return &Error{File: file, Line: e.Line, Message: "not text in UTF-8, or in UTF-16 with a byte order mark; save the file as UTF-8"}
 	}
 	return &Error{File: file, Message: "cannot be read: " + textfile.Cause(err).Error()}
 }

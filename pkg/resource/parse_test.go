@@ -69,7 +69,7 @@ func TestParseNamesEveryMistake(t *testing.T) {
 		},
 		"a code page": {
 			componentText("  type: caf\xe9\n"),
-			[]string{"f.yaml:6: not text in UTF-8 or UTF-16; save the file as UTF-8"},
+			[]string{"f.yaml:6: not text in UTF-8, or in UTF-16 with a byte order mark; save the file as UTF-8"},
 		},
 		"no name": {
 			"apiVersion: dapr.io/v1alpha1\nkind: Component\nspec:\n  type: state.redis\n",

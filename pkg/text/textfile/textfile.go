@@ -28,7 +28,7 @@ type EncodingError struct {
 }
 
 func (e *EncodingError) Error() string {
-	return fmt.Sprintf("line %d is not text in UTF-8 or UTF-16: save the file as UTF-8", e.Line)
+	return fmt.Sprintf("line %d is not text in UTF-8, or in UTF-16 with a byte order mark: save the file as UTF-8", e.Line)
 }
 
 // Read returns the decoded text of the file. Its errors name the file; see Cause.

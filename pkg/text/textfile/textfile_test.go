@@ -45,7 +45,7 @@ func TestOtherFormsAreRefused(t *testing.T) {
 		saved, err := form.NewEncoder().String("port: 1\n")
 		require.NoError(t, err)
 		_, err = textfile.Decode([]byte(saved))
-		require.EqualError(t, err, "line 1 is not text in UTF-8 or UTF-16: save the file as UTF-8", name)
+		require.EqualError(t, err, "line 1 is not text in UTF-8, or in UTF-16 with a byte order mark: save the file as UTF-8", name)
 	}
 }
 
@@ -63,7 +63,7 @@ func TestJoinedFilesLoseAllTheirMarks(t *testing.T) {
 
 func TestErrorsNameTheFileAndTheFix(t *testing.T) {
 	for content, want := range map[string]string{
-		"a: 1\r\npassword: Zo\xeb\n":            "line 2 is not text in UTF-8 or UTF-16: save the file as UTF-8",
+		"a: 1\r\npassword: Zo\xeb\n":            "line 2 is not text in UTF-8, or in UTF-16 with a byte order mark: save the file as UTF-8",
 		"\xff\xfea\x00\n\x00b":                  "line 2 is not text",
 		strings.Repeat("a", textfile.MaxSize+1): "the limit is 8 MiB",
 	} {

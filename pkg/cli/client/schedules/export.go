@@ -110,7 +110,7 @@ func decodeLine(lines *json.Decoder, l *schedulerapi.ExportLine) error {
 		return err
 	}
 	if !utf8.Valid(text) {
-		return errors.New("it is not text in UTF-8 or UTF-16: save the file as UTF-8")
+		return errors.New("it is not text in UTF-8, or in UTF-16 with a byte order mark: save the file as UTF-8")
 	}
 	return json.Unmarshal(text, l)
 }
