@@ -189,8 +189,8 @@ func errorIn(body []byte) (e *StatusError, declared bool) {
 	fields, _ := whole.Error.(map[string]any)
 	message := cmp.Or(text(fields["message"]), text(whole.Error))
 	const longestMessage = 500
-	message = strings.TrimSpace(cmp.Or(message, text(whole.Message), string(body)))
-	e = &StatusError{Message: printable.CutBytes(message, longestMessage, "…"), Code: text(fields["code"]), Param: text(fields["param"])}
+	shown := strings.TrimSpace(cmp.Or(message, text(whole.Message), string(body)))
+	e = &StatusError{Message: printable.CutBytes(shown, longestMessage, "…"), Code: text(fields["code"]), Param: text(fields["param"])}
 	e.Status = cmp.Or(statuses[e.Code], statuses[text(fields["type"])], http.StatusOK)
 	if code, _ := fields["code"].(float64); code >= 400 && code < 600 {
 		e.Status = int(code)
