@@ -63,6 +63,7 @@ func (a aws) slowHandlerWithoutPermission(t *testing.T) {
 }
 
 func testChosenVisibilityTimeout(t *testing.T, storage servers.AzureStorage) {
+	t.Helper()
 	s := settings{
 		"accountName": storage.Account, "accountKey": storage.Key, "endpoint": storage.Queue, "queueName": "chosen",
 		"pollingInterval": "100ms", "visibilityTimeout": "3s",
@@ -77,6 +78,7 @@ func testChosenVisibilityTimeout(t *testing.T, storage servers.AzureStorage) {
 }
 
 func testSlowStorageQueueHandler(t *testing.T, storage servers.AzureStorage, queue string, base64 bool) {
+	t.Helper()
 	target, err := url.Parse(storage.Queue)
 	require.NoError(t, err)
 	changes := make(chan string, 10)

@@ -9,7 +9,9 @@ import (
 
 // Lookup returns the value of a variable, and whether it is set. The last entry wins. On Windows, the case of the name
 // does not matter.
-func Lookup(env []string, name string) (value string, isSet bool) { return lookup(runtime.GOOS, env, name) }
+func Lookup(env []string, name string) (value string, isSet bool) {
+	return lookup(runtime.GOOS, env, name)
+}
 
 func lookup(goos string, env []string, name string) (value string, isSet bool) {
 	for _, entry := range slices.Backward(env) {

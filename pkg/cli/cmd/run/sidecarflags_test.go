@@ -40,10 +40,12 @@ func TestAnOptionReachesEachOfItsPlaces(t *testing.T) {
 		}
 
 		in(sidecaroption.Everywhere, "daprd", func(t *testing.T) {
+			t.Helper()
 			require.NotEqual(t, parsedByDaprd(t, o), parsedByDaprd(t, o, flag))
 			require.Contains(t, reference(t, "daprd"), "| `--"+o.Flag+"` |")
 		})
 		in(sidecaroption.Run, "dapr run", func(t *testing.T) {
+			t.Helper()
 			got, err := parse(t, flag)
 			require.NoError(t, err)
 			requireArrives(t, got.run.Sidecar.Args())
@@ -51,6 +53,7 @@ func TestAnOptionReachesEachOfItsPlaces(t *testing.T) {
 			require.ErrorContains(t, err, "--"+o.Flag+" does not work with --join")
 		})
 		in(sidecaroption.RunFile, "run file", func(t *testing.T) {
+			t.Helper()
 			field := sidecaroption.Field(o.Flag)
 			text := fmt.Sprintf("version: 1\ncommon:\n  %s: %s\napps:\n- appDirPath: .\n", field, value)
 			path := filepath.Join(t.TempDir(), "dapr.yaml")
@@ -62,6 +65,7 @@ func TestAnOptionReachesEachOfItsPlaces(t *testing.T) {
 			require.Contains(t, reference(t, "self-hosted"), "`"+field+"`")
 		})
 		in(sidecaroption.Pod, "pod and Compose", func(t *testing.T) {
+			t.Helper()
 			annotations := map[string]string{annotation: value}
 			if o.Needs != "" {
 				annotations[inject.Prefix+o.Needs] = "true"
@@ -72,6 +76,7 @@ func TestAnOptionReachesEachOfItsPlaces(t *testing.T) {
 			require.Contains(t, reference(t, "annotations"), "| `"+annotation+"` |")
 		})
 		in(sidecaroption.Annotate, "dapr annotate", func(t *testing.T) {
+			t.Helper()
 			streams, stdin, stdout, _ := iostreams.Test()
 			fmt.Fprint(stdin, "kind: Pod\nmetadata:\n  name: shop\n")
 			cmd := annotate.NewCmdAnnotate(cmdutil.NewFactory(nil, streams))
