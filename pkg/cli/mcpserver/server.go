@@ -163,7 +163,7 @@ var errTimeout = fmt.Errorf("no response within %s from a sidecar, an app, a sto
 
 // run returns in time, also if f waits for something that knows no context, such as a file or a cluster's login.
 func (s *server) run(ctx context.Context, f func(context.Context, *call) (response, error)) (response, redact.Redactor) {
-	patience, cancel := context.WithTimeout(ctx, callTimeout+grace)
+	patience, cancel := context.WithTimeoutCause(ctx, callTimeout+grace, errTimeout)
 	defer cancel()
 	ctx, cancel = context.WithTimeoutCause(ctx, callTimeout, errTimeout)
 	defer cancel()
@@ -195,6 +195,6 @@ func (s *server) run(ctx context.Context, f func(context.Context, *call) (respon
 	case a := <-done:
 		return a, c.redactor
 	case <-patience.Done():
-		return failure(context.Cause(ctx)), redact.Redactor{}
+		return failure(context.Cause(patience)), redact.Redactor{}
 	}
 }
