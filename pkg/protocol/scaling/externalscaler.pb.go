@@ -4,7 +4,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: dapr/externalscaler/externalscaler.proto
+// source: dapr/scaling/externalscaler.proto
 
 package scaling
 
@@ -35,7 +35,7 @@ type ScaledObjectRef struct {
 
 func (x *ScaledObjectRef) Reset() {
 	*x = ScaledObjectRef{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[0]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +47,7 @@ func (x *ScaledObjectRef) String() string {
 func (*ScaledObjectRef) ProtoMessage() {}
 
 func (x *ScaledObjectRef) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[0]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +60,7 @@ func (x *ScaledObjectRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaledObjectRef.ProtoReflect.Descriptor instead.
 func (*ScaledObjectRef) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{0}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *ScaledObjectRef) GetName() string {
@@ -93,7 +93,7 @@ type GetMetricSpecResponse struct {
 
 func (x *GetMetricSpecResponse) Reset() {
 	*x = GetMetricSpecResponse{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[1]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -105,7 +105,7 @@ func (x *GetMetricSpecResponse) String() string {
 func (*GetMetricSpecResponse) ProtoMessage() {}
 
 func (x *GetMetricSpecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[1]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -118,7 +118,7 @@ func (x *GetMetricSpecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricSpecResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricSpecResponse) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{1}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *GetMetricSpecResponse) GetMetricSpecs() []*MetricSpec {
@@ -140,7 +140,7 @@ type MetricSpec struct {
 
 func (x *MetricSpec) Reset() {
 	*x = MetricSpec{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[2]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -152,7 +152,7 @@ func (x *MetricSpec) String() string {
 func (*MetricSpec) ProtoMessage() {}
 
 func (x *MetricSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[2]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -165,7 +165,7 @@ func (x *MetricSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricSpec.ProtoReflect.Descriptor instead.
 func (*MetricSpec) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{2}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MetricSpec) GetMetricName() string {
@@ -199,7 +199,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[3]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -211,7 +211,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[3]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -224,7 +224,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{3}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GetMetricsRequest) GetScaledObjectRef() *ScaledObjectRef {
@@ -250,7 +250,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[4]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +262,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[4]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +275,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{4}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetMetricsResponse) GetMetricValues() []*MetricValue {
@@ -297,7 +297,7 @@ type MetricValue struct {
 
 func (x *MetricValue) Reset() {
 	*x = MetricValue{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[5]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -309,7 +309,7 @@ func (x *MetricValue) String() string {
 func (*MetricValue) ProtoMessage() {}
 
 func (x *MetricValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[5]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -322,7 +322,7 @@ func (x *MetricValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricValue.ProtoReflect.Descriptor instead.
 func (*MetricValue) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{5}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MetricValue) GetMetricName() string {
@@ -356,7 +356,7 @@ type IsActiveResponse struct {
 
 func (x *IsActiveResponse) Reset() {
 	*x = IsActiveResponse{}
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[6]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +368,7 @@ func (x *IsActiveResponse) String() string {
 func (*IsActiveResponse) ProtoMessage() {}
 
 func (x *IsActiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_externalscaler_externalscaler_proto_msgTypes[6]
+	mi := &file_dapr_scaling_externalscaler_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +381,7 @@ func (x *IsActiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsActiveResponse.ProtoReflect.Descriptor instead.
 func (*IsActiveResponse) Descriptor() ([]byte, []int) {
-	return file_dapr_externalscaler_externalscaler_proto_rawDescGZIP(), []int{6}
+	return file_dapr_scaling_externalscaler_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *IsActiveResponse) GetResult() bool {
@@ -391,11 +391,11 @@ func (x *IsActiveResponse) GetResult() bool {
 	return false
 }
 
-var File_dapr_externalscaler_externalscaler_proto protoreflect.FileDescriptor
+var File_dapr_scaling_externalscaler_proto protoreflect.FileDescriptor
 
-const file_dapr_externalscaler_externalscaler_proto_rawDesc = "" +
+const file_dapr_scaling_externalscaler_proto_rawDesc = "" +
 	"\n" +
-	"(dapr/externalscaler/externalscaler.proto\x12\x0eexternalscaler\"\xe4\x01\n" +
+	"!dapr/scaling/externalscaler.proto\x12\x0eexternalscaler\"\xe4\x01\n" +
 	"\x0fScaledObjectRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\\\n" +
@@ -433,41 +433,41 @@ const file_dapr_externalscaler_externalscaler_proto_rawDesc = "" +
 	"\x0eStreamIsActive\x12\x1f.externalscaler.ScaledObjectRef\x1a .externalscaler.IsActiveResponse0\x01b\x06proto3"
 
 var (
-	file_dapr_externalscaler_externalscaler_proto_rawDescOnce sync.Once
-	file_dapr_externalscaler_externalscaler_proto_rawDescData []byte
+	file_dapr_scaling_externalscaler_proto_rawDescOnce sync.Once
+	file_dapr_scaling_externalscaler_proto_rawDescData []byte
 )
 
-func file_dapr_externalscaler_externalscaler_proto_rawDescGZIP() []byte {
-	file_dapr_externalscaler_externalscaler_proto_rawDescOnce.Do(func() {
-		file_dapr_externalscaler_externalscaler_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_dapr_externalscaler_externalscaler_proto_rawDesc), len(file_dapr_externalscaler_externalscaler_proto_rawDesc)))
+func file_dapr_scaling_externalscaler_proto_rawDescGZIP() []byte {
+	file_dapr_scaling_externalscaler_proto_rawDescOnce.Do(func() {
+		file_dapr_scaling_externalscaler_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_dapr_scaling_externalscaler_proto_rawDesc), len(file_dapr_scaling_externalscaler_proto_rawDesc)))
 	})
-	return file_dapr_externalscaler_externalscaler_proto_rawDescData
+	return file_dapr_scaling_externalscaler_proto_rawDescData
 }
 
-var file_dapr_externalscaler_externalscaler_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
-var file_dapr_externalscaler_externalscaler_proto_goTypes = []any{
-	(*ScaledObjectRef)(nil),       // 0: scaling.ScaledObjectRef
-	(*GetMetricSpecResponse)(nil), // 1: scaling.GetMetricSpecResponse
-	(*MetricSpec)(nil),            // 2: scaling.MetricSpec
-	(*GetMetricsRequest)(nil),     // 3: scaling.GetMetricsRequest
-	(*GetMetricsResponse)(nil),    // 4: scaling.GetMetricsResponse
-	(*MetricValue)(nil),           // 5: scaling.MetricValue
-	(*IsActiveResponse)(nil),      // 6: scaling.IsActiveResponse
-	nil,                           // 7: scaling.ScaledObjectRef.ScalerMetadataEntry
+var file_dapr_scaling_externalscaler_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_dapr_scaling_externalscaler_proto_goTypes = []any{
+	(*ScaledObjectRef)(nil),       // 0: externalscaler.ScaledObjectRef
+	(*GetMetricSpecResponse)(nil), // 1: externalscaler.GetMetricSpecResponse
+	(*MetricSpec)(nil),            // 2: externalscaler.MetricSpec
+	(*GetMetricsRequest)(nil),     // 3: externalscaler.GetMetricsRequest
+	(*GetMetricsResponse)(nil),    // 4: externalscaler.GetMetricsResponse
+	(*MetricValue)(nil),           // 5: externalscaler.MetricValue
+	(*IsActiveResponse)(nil),      // 6: externalscaler.IsActiveResponse
+	nil,                           // 7: externalscaler.ScaledObjectRef.ScalerMetadataEntry
 }
-var file_dapr_externalscaler_externalscaler_proto_depIdxs = []int32{
-	7, // 0: scaling.ScaledObjectRef.scaler_metadata:type_name -> scaling.ScaledObjectRef.ScalerMetadataEntry
-	2, // 1: scaling.GetMetricSpecResponse.metric_specs:type_name -> scaling.MetricSpec
-	0, // 2: scaling.GetMetricsRequest.scaled_object_ref:type_name -> scaling.ScaledObjectRef
-	5, // 3: scaling.GetMetricsResponse.metric_values:type_name -> scaling.MetricValue
-	0, // 4: externalscaler.ExternalScaler.GetMetricSpec:input_type -> scaling.ScaledObjectRef
-	3, // 5: externalscaler.ExternalScaler.GetMetrics:input_type -> scaling.GetMetricsRequest
-	0, // 6: externalscaler.ExternalScaler.IsActive:input_type -> scaling.ScaledObjectRef
-	0, // 7: externalscaler.ExternalScaler.StreamIsActive:input_type -> scaling.ScaledObjectRef
-	1, // 8: externalscaler.ExternalScaler.GetMetricSpec:output_type -> scaling.GetMetricSpecResponse
-	4, // 9: externalscaler.ExternalScaler.GetMetrics:output_type -> scaling.GetMetricsResponse
-	6, // 10: externalscaler.ExternalScaler.IsActive:output_type -> scaling.IsActiveResponse
-	6, // 11: externalscaler.ExternalScaler.StreamIsActive:output_type -> scaling.IsActiveResponse
+var file_dapr_scaling_externalscaler_proto_depIdxs = []int32{
+	7, // 0: externalscaler.ScaledObjectRef.scaler_metadata:type_name -> externalscaler.ScaledObjectRef.ScalerMetadataEntry
+	2, // 1: externalscaler.GetMetricSpecResponse.metric_specs:type_name -> externalscaler.MetricSpec
+	0, // 2: externalscaler.GetMetricsRequest.scaled_object_ref:type_name -> externalscaler.ScaledObjectRef
+	5, // 3: externalscaler.GetMetricsResponse.metric_values:type_name -> externalscaler.MetricValue
+	0, // 4: externalscaler.ExternalScaler.GetMetricSpec:input_type -> externalscaler.ScaledObjectRef
+	3, // 5: externalscaler.ExternalScaler.GetMetrics:input_type -> externalscaler.GetMetricsRequest
+	0, // 6: externalscaler.ExternalScaler.IsActive:input_type -> externalscaler.ScaledObjectRef
+	0, // 7: externalscaler.ExternalScaler.StreamIsActive:input_type -> externalscaler.ScaledObjectRef
+	1, // 8: externalscaler.ExternalScaler.GetMetricSpec:output_type -> externalscaler.GetMetricSpecResponse
+	4, // 9: externalscaler.ExternalScaler.GetMetrics:output_type -> externalscaler.GetMetricsResponse
+	6, // 10: externalscaler.ExternalScaler.IsActive:output_type -> externalscaler.IsActiveResponse
+	6, // 11: externalscaler.ExternalScaler.StreamIsActive:output_type -> externalscaler.IsActiveResponse
 	8, // [8:12] is the sub-list for method output_type
 	4, // [4:8] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
@@ -475,26 +475,26 @@ var file_dapr_externalscaler_externalscaler_proto_depIdxs = []int32{
 	0, // [0:4] is the sub-list for field type_name
 }
 
-func init() { file_dapr_externalscaler_externalscaler_proto_init() }
-func file_dapr_externalscaler_externalscaler_proto_init() {
-	if File_dapr_externalscaler_externalscaler_proto != nil {
+func init() { file_dapr_scaling_externalscaler_proto_init() }
+func file_dapr_scaling_externalscaler_proto_init() {
+	if File_dapr_scaling_externalscaler_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dapr_externalscaler_externalscaler_proto_rawDesc), len(file_dapr_externalscaler_externalscaler_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dapr_scaling_externalscaler_proto_rawDesc), len(file_dapr_scaling_externalscaler_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_dapr_externalscaler_externalscaler_proto_goTypes,
-		DependencyIndexes: file_dapr_externalscaler_externalscaler_proto_depIdxs,
-		MessageInfos:      file_dapr_externalscaler_externalscaler_proto_msgTypes,
+		GoTypes:           file_dapr_scaling_externalscaler_proto_goTypes,
+		DependencyIndexes: file_dapr_scaling_externalscaler_proto_depIdxs,
+		MessageInfos:      file_dapr_scaling_externalscaler_proto_msgTypes,
 	}.Build()
-	File_dapr_externalscaler_externalscaler_proto = out.File
-	file_dapr_externalscaler_externalscaler_proto_goTypes = nil
-	file_dapr_externalscaler_externalscaler_proto_depIdxs = nil
+	File_dapr_scaling_externalscaler_proto = out.File
+	file_dapr_scaling_externalscaler_proto_goTypes = nil
+	file_dapr_scaling_externalscaler_proto_depIdxs = nil
 }

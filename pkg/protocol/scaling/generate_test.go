@@ -9,4 +9,4 @@ import (
 
 var update = flag.Bool("update", false, "write the Go code of the .proto file")
 
-func TestGeneratedCode(t *testing.T) { prototest.Check(t, "dapr/externalscaler/", *update) }
+func TestGeneratedCode(t *testing.T) { prototest.Check(t, "dapr/scaling/", *update) }
