@@ -167,13 +167,13 @@ func TestALostEventOrATerminationRefusesARetry(t *testing.T) {
 
 func TestOnlyARequestThatSaysSoGivesUp(t *testing.T) {
 	withSDK(t, goSDK, following("charge"), func(t *testing.T, env *environment) {
-		env.afterOutage("w", "stall")
 		env.intercept = func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error) {
 			if c.Request.Path == "Retry" {
 				c.Request.Data = nil
 			}
 			return deliver(ctx)
 		}
+		env.afterOutage("w", "stall")
 		_, err := env.engine().GiveUp(t.Context(), "i")
 		assert.Equal(t, codes.Unimplemented, status.Code(err))
 		assert.Equal(t, "STALLED", env.status("i", time.Minute))
