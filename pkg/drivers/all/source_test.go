@@ -33,7 +33,7 @@ var (
 	settingName  = regexp.MustCompile(`^(<topic-name>\.)?[A-Za-z][\w.-]*$`)
 	// followed are the packages that read settings for drivers.
 	followed = regexp.MustCompile(`^` + libraryModule + `/(common/.*|[^/]+|.*/internal)$|^` + ownModule +
-		`/pkg/runtime/(redisclient|kafka|conversation/modelapi|internal/(driversupport|retrieval)/pg.*)$`)
+		`/pkg/(drivers/client/(redisclient|pgpool)|drivers/pubsub/kafka|blocks/conversation/modelapi)$`)
 	// plainType matches the types of the fields that a text can be decoded into.
 	plainType = regexp.MustCompile(`^[*\[\]]*([a-z]\w*|time\.Duration|\w*\.?ByteSize)$`)
 )
@@ -45,8 +45,8 @@ var helpers = map[string][]string{
 }
 
 // selfDescribing are the files of drivers that name all their settings themselves. The other drivers in their packages do
-// not read these.
-var selfDescribing = []string{"library/amqp.go", "library/storagequeues.go", "library/vaultlogin.go"}
+// not read these. The names in tuning.go are those of a request.
+var selfDescribing = []string{"library/amqp.go", "library/storagequeues.go", "library/vaultlogin.go", "modelapi/tuning.go"}
 
 // sources finds the names of settings in Go code. In doubt it takes a name for a setting: one name
 // too many costs a warning, but one too few refuses a component that works.
