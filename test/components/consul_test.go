@@ -226,7 +226,7 @@ func TestConsulRefuses(t *testing.T) {
 	agent, _ := mockAgent(t, http.NotFound)
 	for configuration, want := range map[string]string{
 		"selfRegister: true\nclient: {address: AGENT, token: wrong}": "the token has service:write",
-		"selfRegister: sure": "SelfRegister",
+		"selfRegister: sure": "selfRegister",
 	} {
 		_, err := tryConsul(t, agent, configuration, replica("shop", 1))
 		require.ErrorContains(t, err, want)
