@@ -41,7 +41,8 @@ func (r *request) loggedApps(ctx context.Context) ([]string, error) {
 	if id := r.Get("id"); id != "" {
 		return []string{id}, nil
 	}
-	switch ids, err := r.Source.Place().AppsWithLogs(ctx); {
+	ids, err := r.Source.Place().AppsWithLogs(ctx)
+	switch {
 	case err != nil:
 		return nil, err
 	case len(ids) == 0 && r.Source.InCluster():

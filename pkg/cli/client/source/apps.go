@@ -145,7 +145,8 @@ func ofInstance(i instances.Instance) Replica {
 
 // Finished reports whether the app has ended without a failure.
 func (r Replica) Finished() bool {
-	return r.Phase == PodCompleted || r.Phase == Exited && r.ExitCode == 0
+	hasExitedCleanly := r.Phase == Exited && r.ExitCode == 0
+	return r.Phase == PodCompleted || hasExitedCleanly
 }
 
 // Connect returns a client of the sidecar, which works until stop is called.

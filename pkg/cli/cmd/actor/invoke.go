@@ -68,7 +68,8 @@ active is not an error.`,
 			if err != nil {
 				return err
 			}
-			switch host, err := actors.Deactivate(cmd.Context(), found, args[0], args[1]); {
+			host, err := actors.Deactivate(cmd.Context(), found, args[0], args[1])
+			switch {
 			case err != nil:
 				return err
 			case cmdutil.IsData(opts.output):

@@ -40,7 +40,8 @@ func (t *translator) readAnnotations(p pod) *inject.Config {
 	}
 	for _, a := range inject.Annotations() {
 		value := p.annotations[inject.Prefix+a.Name]
-		hasEffect := a.Flag != "" && !a.NeedsCluster || slices.Contains(translatedAnnotations, a.Name)
+		becomesFlag := a.Flag != "" && !a.NeedsCluster
+		hasEffect := becomesFlag || slices.Contains(translatedAnnotations, a.Name)
 		if value != "" && value != a.Default && !hasEffect {
 			t.refuse("the annotation %s%s of the app %s needs Kubernetes: %s", inject.Prefix, a.Name, p.appID, orOverride)
 		}
