@@ -106,8 +106,9 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 	pod.Namespace = cmp.Or(r.Namespace, pod.Namespace)
 	log = log.With("pod", cmp.Or(pod.Name, pod.GenerateName, "?"))
 
+	isDryRun := r.DryRun != nil && *r.DryRun
 	record := func(severity, reason, text string) {
-		if r.DryRun == nil || !*r.DryRun {
+		if !isDryRun {
 			w.record(&pod, severity, reason, text)
 		}
 	}
@@ -129,6 +130,10 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 	}
 	result, err := inject.Pod(&pod, settings)
 	id := cmp.Or(result.AppID, inject.AppID(pod.Annotations))
+	var runtime inject.Patch
+	if isDryRun {
+		runtime = inject.TellRuntime(&pod, settings)
+	}
 	switch {
 	case !result.Inject && len(result.Patch) > 0:
 		log.Info("sidecar adapted: the proxy of a service mesh starts after it", "app_id", id)
@@ -143,7 +148,7 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 		w.metrics.failed.WithLabelValues(w.metrics.label(id), reasonRequester).Inc()
 		log.Error("no sidecar: "+refusal, "app_id", id)
 		record(corev1.EventTypeWarning, eventNoSidecar, refusal)
-		return allowed(inject.NoSidecar + refusal)
+		return withPatch(log, inject.Result{Warnings: []string{inject.NoSidecar + refusal}, Patch: runtime})
 	case err != nil:
 		w.metrics.failed.WithLabelValues(w.metrics.label(id), reasonAppID).Inc()
 		log.Error("rejected: "+err.Error(), "app_id", id)
@@ -154,6 +159,7 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 		log.Warn(warning, "app_id", id)
 		record(corev1.EventTypeWarning, eventAnnotation, warning)
 	}
+	result.Patch = append(result.Patch, runtime...)
 	response := withPatch(log, result)
 	if response.Allowed {
 		w.metrics.succeeded.WithLabelValues(w.metrics.label(id)).Inc()
@@ -183,6 +189,9 @@ func (w *webhook) readNamespace(ctx context.Context, log *slog.Logger, namespace
 }
 
 func withPatch(log *slog.Logger, result inject.Result) *admissionv1.AdmissionResponse {
+	if len(result.Patch) == 0 {
+		return allowed(result.Warnings...)
+	}
 	patch, err := result.Patch.JSON()
 	if err != nil {
 		log.Error("rejected: " + err.Error())

@@ -301,3 +301,20 @@ func TestMetricsOfManyApps(t *testing.T) {
 	require.Equal(t, 1001, testutil.CollectAndCount(hook.metrics.succeeded))
 	require.InDelta(t, 10, testutil.ToFloat64(hook.metrics.succeeded.WithLabelValues("")), 0)
 }
+
+func TestADryRunLearnsTheRuntime(t *testing.T) {
+	hook, _ := newWebhook(t)
+	settings := hook.settings()
+	settings.ImagePullSecrets = []string{"login"}
+	hook.settings = func() inject.Settings { return settings }
+	pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders", inject.RuntimeAnnotation: ""})
+	for user, getsSidecar := range map[string]bool{controller.Username: true, "alice": false} {
+		request := question(t, authenticationv1.UserInfo{Username: user}, pod).Request
+		request.DryRun = new(true)
+		got := patched(t, pod, hook.review(t.Context(), request).Patch)
+		require.Equal(t, inject.Runtime{Image: settings.Image, PullSecrets: []string{"login"}}, inject.RuntimeOf(&got), user)
+		require.Equal(t, getsSidecar, inject.HasSidecar(&got), user)
+	}
+	created := admitted(t, hook, pod)
+	require.Zero(t, inject.RuntimeOf(&created))
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/release"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
@@ -37,6 +38,7 @@ func (opts *options) warn(warnings []string) {
 }
 
 func (opts *options) exportChart(ctx context.Context, facts plan.Facts, last export.Memory) error {
+	facts.Runtime = release.PublicRuntime()
 	p, err := plan.Of(ctx, facts)
 	if err != nil {
 		return err

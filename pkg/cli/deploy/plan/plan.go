@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -33,6 +34,8 @@ type Facts struct {
 	Images       mapping.Images
 	// PullSecrets has the names of the Secrets with the user's logins. The value imagePullSecrets replaces them.
 	PullSecrets []string
+	// Runtime becomes the value runtimeImage. Without it, the chart leaves out the pods that need one.
+	Runtime inject.Runtime
 	// Last is where the last deployment or export has kept its data. It is zero if there was none.
 	Last Data
 	// Check returns the obstacles that an export's format has with a rendered revision. It may be nil.
@@ -61,6 +64,8 @@ type Cluster struct {
 	APIVersions []string
 	// LacksControlPlane says that there is none yet, and LacksScheduler that there is one without a scheduler.
 	LacksControlPlane, LacksScheduler bool
+	// HasOldControlPlane says that the injector was asked for the Runtime, and has named none.
+	HasOldControlPlane bool
 	// NoVolumes says for a StorageClass why its claims get no volume. The default class is "".
 	NoVolumes map[string]string
 	// Others has the cluster's other projects, if this one has never been deployed.
@@ -160,6 +165,7 @@ func (p *planner) chooseValues() (err error) {
 	generated, warnings := p.Project.WithImages(p.Images)
 	p.Warnings = slices.Concat(p.Project.Warnings, warnings)
 	generated.ImagePullSecrets = p.PullSecrets
+	p.chooseRuntime(&generated)
 	p.Values, err = projectchart.Merge(generated, p.Overrides)
 	if _, isAboutValues := errors.AsType[*helm.ValuesError](err); isAboutValues {
 		p.refuseWith(err)
@@ -212,6 +218,7 @@ func (p *planner) checkRevision() {
 	if p.Cluster != nil {
 		p.checkVolumes()
 		p.checkScheduler()
+		p.checkRuntime()
 	}
 }
 

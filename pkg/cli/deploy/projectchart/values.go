@@ -25,6 +25,10 @@ type Values struct {
 	Components       map[string]Component `json:"components,omitempty"`
 	Postgres         Postgres             `json:"postgres,omitzero"`
 	Redis            Redis                `json:"redis,omitzero"`
+
+	// RuntimeImage contains /controlplane. It is "" if the cluster's control plane is too old to offer one.
+	RuntimeImage       string   `json:"runtimeImage,omitempty"`
+	RuntimePullSecrets []string `json:"runtimePullSecrets,omitempty" generated:"set imagePullSecrets"`
 }
 
 // Component changes a Component of the project. Package mapping applies it, and the templates do not read it.

@@ -41,13 +41,14 @@ func (d *Deployment) installControlPlane(ctx context.Context) error {
 	return err
 }
 
-// admitAll checks that the cluster admits the apps' pods with their sidecars, and returns the images of both.
+// admitAll checks that the cluster admits the apps' pods with their sidecars, and returns the images of both. It notes the runtime.
 func (d *Deployment) admitAll(ctx context.Context) (images []string, err error) {
 	for _, deployment := range plan.Deployments(d.plan.Objects) {
 		pod, err := d.admit(ctx, deployment)
 		if err != nil {
 			return nil, err
 		}
+		d.noteRuntime(pod)
 		for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
 			if c.Name == projectchart.AppContainer || c.Name == inject.ContainerName {
 				images = append(images, c.Image)
@@ -67,6 +68,7 @@ func (d *Deployment) admit(ctx context.Context, deployment *unstructured.Unstruc
 	}
 	pod := &corev1.Pod{ObjectMeta: typed.Spec.Template.ObjectMeta, Spec: typed.Spec.Template.Spec}
 	pod.GenerateName = typed.Name + "-"
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, inject.RuntimeAnnotation, "")
 	isUserIgnored := false
 	// Helm's request shows the other warnings.
 	ctx = kubernetes.WithWarnings(ctx, func(text string) { isUserIgnored = isUserIgnored || strings.Contains(text, inject.NoSidecar) })

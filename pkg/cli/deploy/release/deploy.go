@@ -80,6 +80,7 @@ func (d *Deployment) Run(ctx context.Context) (changed bool, err error) {
 
 // preflight finds all obstacles that need no image, and returns the newest revision or nil. It changes nothing.
 func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err error) {
+	d.Facts.Runtime = PublicRuntime() // It stands for the cluster's, which only a pod in the namespace can ask for.
 	if d.plan, err = plan.Draft(ctx, d.Facts); err != nil { // The objects decide which permissions are needed to read the other facts.
 		return nil, err
 	}
@@ -169,7 +170,6 @@ func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release
 	if err := d.replan(ctx); err != nil {
 		return err
 	}
-	d.showWarnings()
 	if d.lacksControlPlane {
 		if err := d.installControlPlane(ctx); err != nil {
 			return err
@@ -182,7 +182,11 @@ func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release
 	if d.Facts.PullSecrets, err = d.providePullSecret(ctx, wanted.ImagePullSecrets, images); err != nil {
 		return err
 	}
-	return d.replan(ctx)
+	if err := d.replan(ctx); err != nil {
+		return err
+	}
+	d.showWarnings()
+	return nil
 }
 
 // makeWay makes the changes beside the release that the next revision needs.

@@ -27,6 +27,9 @@ func (d *Deployment) DryRun(ctx context.Context) (changed bool, err error) {
 	}
 	d.findImages(ctx, built, &d.Facts.Images)
 	d.Facts.PullSecrets = d.pullSecrets(ctx, wanted.ImagePullSecrets)
+	if err := d.findRuntime(ctx, current); err != nil {
+		return false, err
+	}
 	if err := d.replan(ctx); err != nil {
 		return false, err
 	}

@@ -10,6 +10,10 @@ overrides: []
 architecture: ""
 # The names of the Secrets with which nodes pull images.
 imagePullSecrets: []
+# The image of Dapr's runtime, for the trace store and the backups, which "" leaves out. "dapr deploy" takes that of the sidecars.
+runtimeImage: ""
+# The pull Secrets that the cluster's injector adds for that image.
+runtimePullSecrets: []
 # false leaves out the NetworkPolicy of the apps, for a namespace that has policies of its own.
 networkPolicy: true
 
