@@ -65,11 +65,8 @@ func (opts *options) printChartSteps(project *mapping.Project, values projectcha
 			opts.Status.Info("Build and push the image of %s, and set the value images.%s to it", project.Builds[name].String(), name)
 		}
 	}
-	var keys []string
-	for _, password := range projectchart.Passwords() {
-		keys = append(keys, password.Key)
-	}
-	opts.Status.Info("Create the Secret %s once, with random text under each of these keys: %s", projectchart.PasswordsSecret(project.Name), strings.Join(keys, ", "))
+	opts.Status.Info("Create the Secret %s once, with random letters and digits under each of these keys: %s",
+		projectchart.PasswordsSecret(project.Name), strings.Join(values.PasswordKeys(), ", "))
 	for _, key := range slices.Sorted(maps.Keys(project.SecretFiles)) {
 		opts.Status.Info("The apps' secrets are the key %s of the Secret %s", key, projectchart.FilesSecret(project.Name))
 	}

@@ -61,6 +61,7 @@ func (r *resources) hideSecretsOfResources(app runfile.App, config *resource.Con
 	secrets := &config.Spec.Secrets
 	if r.options.Target == Cluster {
 		r.hideSecretsIn(kubernetesSecrets, secrets)
+		r.hideLogins(secrets)
 	}
 	for _, c := range resource.Select[*resource.Component](r.usedBy(app.AppID)) {
 		switch {

@@ -30,6 +30,7 @@ func (p *Project) addApp(id string, mapped projectchart.App) {
 func (p *Project) mapApp(app runfile.App, configuration string) (mapped projectchart.App) {
 	mapped.Env = p.mapVariables(app)
 	mapped.Annotations = annotationsOf(app, configuration)
+	mapped.Database = projectchart.Database(app.Database)
 	p.mapPort(app, &mapped)
 	p.checkLifetime(app)
 	p.nameAddressesOf(app)

@@ -82,6 +82,7 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 		Builds: map[string]Build{}, SecretFiles: map[string]SecretFile{}, SecretEnv: map[string]map[string]string{}, SidecarNeeds: map[string][]string{},
 	}
 	p.nameApps(file.Apps)
+	p.addDatabases()
 	r := p.loadResources(file)
 	configurations := r.addConfigurations()
 	for i, app := range p.apps {

@@ -76,6 +76,7 @@ func (p *Project) nameApps(all []runfile.App) {
 		adapted := label(app.AppID, "app")
 		if isSole {
 			p.apps[i].AppID = adapted
+			p.apps[i].Database = strings.Replace(app.Database, app.AppID, adapted, 1)
 			p.warn("The app %s has the ID %s when it is deployed, also in values and commands", app.AppID, adapted)
 		} else {
 			p.refuse(`the app ID %q cannot name a Deployment or a service: write "appID: %s" into the run file, and use that ID in the apps and resources`, app.AppID, adapted)

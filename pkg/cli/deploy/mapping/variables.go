@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 )
 
 // mapVariables returns the variables of the field env, and keeps those of envFile apart. Its messages have no value, which
@@ -19,6 +20,9 @@ func (p *Project) mapVariables(app runfile.App) projectchart.Texts {
 	for _, variable := range app.Env {
 		name, value, _ := strings.Cut(variable, "=")
 		if name == "APP_API_TOKEN" { // The app and its sidecar get the one that the deployment generates, or that of the user's Secret.
+			continue
+		}
+		if name == runner.DatabaseVariable && app.Database != "" { // It leads to the database for this machine.
 			continue
 		}
 		if name == "DAPR_API_TOKEN" && given.Annotations["dapr.io/api-token-secret"] == "" {

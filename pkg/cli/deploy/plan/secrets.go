@@ -42,9 +42,9 @@ func (p *planner) planPasswords() {
 	if hasServer && !exists {
 		p.refuse(`the Secret %s with the servers' passwords is gone: restore it, or run "dapr undeploy", which keeps the data, and deploy again with new passwords`, name)
 	}
-	for _, password := range projectchart.Passwords() {
-		if len(stored.Data[password.Key]) == 0 {
-			p.NewPasswords = append(p.NewPasswords, password.Key)
+	for _, key := range p.Values.PasswordKeys() {
+		if len(stored.Data[key]) == 0 {
+			p.NewPasswords = append(p.NewPasswords, key)
 		}
 	}
 }

@@ -9,7 +9,7 @@ type Password struct {
 }
 
 var (
-	// SuperuserPassword is only for PostgreSQL's own container.
+	// SuperuserPassword is only for PostgreSQL's own container, and for DatabaseContainer.
 	SuperuserPassword = Password{Key: "postgres", Variable: "POSTGRES_PASSWORD"}
 	// OwnerPassword is that of the PostgreSQL user "dapr", which sidecars get as PostgresVariable.
 	OwnerPassword = Password{Key: "postgres-owner", Variable: "POSTGRES_OWNER_PASSWORD"}
@@ -19,9 +19,22 @@ var (
 	AppToken = Password{Key: "token", Variable: "APP_API_TOKEN"}
 )
 
-// Passwords returns all keys of PasswordsSecret, which each release needs. That of an earlier release lacks some.
+// Passwords returns the keys of PasswordsSecret that each release needs. That of an earlier release lacks some.
 func Passwords() []Password {
 	return []Password{SuperuserPassword, OwnerPassword, RedisPassword, AppToken}
+}
+
+// PasswordKeys returns all keys of PasswordsSecret: those of Passwords, and one for each database on the bundled server.
+func (v Values) PasswordKeys() (keys []string) {
+	for _, password := range Passwords() {
+		keys = append(keys, password.Key)
+	}
+	if v.Postgres.IsBundled() {
+		for _, database := range v.Postgres.Databases {
+			keys = append(keys, database.Key())
+		}
+	}
+	return keys
 }
 
 // OwnerScript is a script for "sh -c". It creates the ordinary user of the sidecars, and gives

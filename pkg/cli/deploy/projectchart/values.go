@@ -87,6 +87,10 @@ type App struct {
 	SidecarEnv []string `json:"sidecarEnv,omitempty" generated:"use the annotation dapr.io/env"`
 	// SidecarSecrets has more variables of the sidecar, each with the Secret that has a key of that name.
 	SidecarSecrets Texts `json:"sidecarSecrets,omitempty" generated:"use the annotation dapr.io/env-from-secret"`
+	// Database is the one whose URL the app gets: its own, or that of another app. It is "" for none.
+	Database Database `json:"database,omitempty" generated:"write database into the run file"`
+	// Migration is the position of a migration among those of the project, from 1. It is 0 for an app that keeps running.
+	Migration int `json:"migration,omitempty" generated:"let another app wait for this one with dependsOn in the run file"`
 	// EnvRevision changes with the app's Secrets, which replaces its pods.
 	EnvRevision string `json:"envRevision,omitempty" generated:"remove it"`
 }
@@ -123,10 +127,12 @@ func (s Server) ComponentNames() (names []string) {
 	return names
 }
 
-// Postgres is the server of the state stores.
+// Postgres is the server of the state stores, and of the apps' databases.
 type Postgres struct {
 	Server
 
+	// Databases has those of the apps, sorted.
+	Databases []Database `json:"databases,omitempty" generated:"write database into the run file"`
 	// ConnectionSecret names the user's own server.
 	ConnectionSecret string `json:"connectionSecret,omitempty"`
 	// TablePrefixes has the tablePrefix of a component by its name, in place of the generated one.
@@ -137,7 +143,7 @@ type Postgres struct {
 func (p Postgres) Own() string { return p.ConnectionSecret }
 
 // IsBundled reports whether the release has the server.
-func (p Postgres) IsBundled() bool { return len(p.Components) > 0 && p.Own() == "" }
+func (p Postgres) IsBundled() bool { return len(p.Components)+len(p.Databases) > 0 && p.Own() == "" }
 
 // Redis is the broker, and the server of the components that use a Redis on localhost.
 type Redis struct {

@@ -33,6 +33,8 @@ type Deployment struct {
 	// Out gets the findings of a check, and the changes of a dry run.
 	Out io.Writer
 	Waivers
+	// SkipMigrations runs none, as a rollback must not.
+	SkipMigrations bool
 	// StoreLogins allows storing the user's logins to private registries in the cluster, after a question.
 	StoreLogins bool
 
@@ -80,7 +82,7 @@ func (d *Deployment) Run(ctx context.Context) (changed bool, err error) {
 
 // preflight finds all obstacles that need no image, and returns the newest revision or nil. It changes nothing.
 func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err error) {
-	d.Facts.Runtime = PublicRuntime() // It stands for the cluster's, which only a pod in the namespace can ask for.
+	d.Facts.Runtime = PublicRuntime()                       // It stands for the cluster's, which only a pod in the namespace can ask for.
 	if d.plan, err = plan.Draft(ctx, d.Facts); err != nil { // The objects decide which permissions are needed to read the other facts.
 		return nil, err
 	}

@@ -61,6 +61,7 @@ type one struct {
 	AppID                    string   `json:"appID"`
 	Replica                  bool     `json:"replica"`
 	DependsOn                others   `json:"dependsOn"`
+	Database                 database `json:"database"`
 	Restart                  string   `json:"restart"`
 	Watch                    list     `json:"watch"`
 	WatchIgnore              list     `json:"watchIgnore"`
@@ -299,7 +300,7 @@ func (r *reader) app(field, base string, f one, common shared) App {
 		f.useDefaults(filepath.Join(f.RuntimePath, layout.FolderName), "components")
 	}
 	o := runner.RunOptions{
-		Key: keyOf, Command: f.Command, Dir: dir, Terminal: f.Terminal,
+		Key: keyOf, Command: f.Command, Dir: dir, Terminal: f.Terminal, Database: f.Database.ownerFor(f.AppID),
 		AppID: f.AppID, AppProtocol: f.AppProtocol, AppChannelAddress: cmp.Or(f.AppChannelAddress, "127.0.0.1"),
 		AppSSL: isTrue(f.AppSSL), LogLevel: f.LogLevel, Sidecar: f.Options.over(common.Options),
 		HTTPPort: f.DaprHTTPPort, GRPCPort: f.DaprGRPCPort, InternalGRPCPort: f.DaprInternalGRPCPort,

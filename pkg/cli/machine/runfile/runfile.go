@@ -171,6 +171,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		file.Apps = append(file.Apps, app)
 	}
 	r.checkReplicas(name, file.Apps, content.Apps)
+	r.checkDatabases(file.Apps)
 	r.distinct(file.Apps, check != nil)
 	r.oneTerminal(file.Apps)
 	r.unusedResources(name, content.Common.ResourcesPaths, file.Apps)

@@ -112,6 +112,8 @@ type RunOptions struct {
 	Terminal bool
 	// DependsOn has the ids of the apps in the same run file that this one waits for.
 	DependsOn map[string]Stage
+	// Database is the ID of the app whose PostgreSQL database this one gets as DatabaseVariable, or "" for none.
+	Database string
 	// Steps must succeed before the app starts. The apps of a run file have the same steps, which run once for all.
 	Steps []Step
 

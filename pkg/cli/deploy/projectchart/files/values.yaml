@@ -58,7 +58,10 @@ resources: []
 postgres:
   # The Components that use the server, without the settings of their connection.
   components: []
+  # The IDs of the apps that have a database of their own.
+  databases: []
   # The name of a Secret whose key connectionString leads to your own server. The release then has none.
+  # Its key database-APP has the URL of an app's database.
   connectionSecret: ""
   # The tablePrefix of a Component, by its name. Otherwise, the tables on your own server begin with a hash of the namespace.
   tablePrefixes: {}

@@ -12,7 +12,7 @@
 {{- define "password" }}{{ dict "secretKeyRef" (dict "name" (printf "%s-passwords" .root.Release.Name) "key" .key) | toJson }}{{ end }}
 
 {{/* These two are not empty if the release has the server. */}}
-{{- define "hasPostgres" }}{{ if and .Values.postgres.components (not .Values.postgres.connectionSecret) }}true{{ end }}{{ end }}
+{{- define "hasPostgres" }}{{ if and (or .Values.postgres.components .Values.postgres.databases) (not .Values.postgres.connectionSecret) }}true{{ end }}{{ end }}
 {{- define "hasRedis" }}{{ if and .Values.redis.components (not .Values.redis.host) }}true{{ end }}{{ end }}
 
 {{/* The security context of a container that runs a server's image. OpenShift assigns the user itself. */}}
@@ -44,7 +44,7 @@ securityContext:
 {{/* The value of dapr.io/env-from-secret that gives a sidecar the passwords of the servers. */}}
 {{- define "passwords" -}}
 {{- $all := list }}
-{{- if include "hasPostgres" . }}
+{{- if and .Values.postgres.components (include "hasPostgres" .) }}
 {{- $all = append $all (printf "PROJECT_POSTGRES=%s-passwords:postgres-owner" .Release.Name) }}
 {{- else if .Values.postgres.components }}
 {{- $all = append $all (printf "PROJECT_POSTGRES=%s:connectionString" .Values.postgres.connectionSecret) }}

@@ -69,7 +69,10 @@ spec:
       {{- toYaml $pod | nindent 6 }}
       {{- include "pullSecrets" $ | nindent 6 }}
       initContainers:
-      {{- if include "hasPostgres" $ }}
+      {{- if and $app.database (include "hasPostgres" $) }}
+      {{- include "createDatabase" (dict "root" $ "database" $app.database) | nindent 6 }}
+      {{- end }}
+      {{- if and $.Values.postgres.components (include "hasPostgres" $) }}
       {{- /* It logs in, because during an upgrade the server's old pod may lack the user. */}}
       {{- $login := printf "PGCONNECT_TIMEOUT=2 psql -h %s-postgres -U dapr -d postgres -c 'SELECT 1'" $.Release.Name }}
       {{- $password := dict "name" "PGPASSWORD" "valueFrom" (include "password" (dict "root" $ "key" "postgres-owner") | fromJson) }}
@@ -94,6 +97,9 @@ spec:
         env:
         {{- range $name, $value := mergeOverwrite $env $app.env }}
         - {name: {{ toJson $name }}, value: {{ toString $value | replace "$" "$$" | toJson }}}
+        {{- end }}
+        {{- with $app.database }}
+        {{- include "databaseLogin" (dict "root" $ "database" . "variable" "DATABASE_URL") | fromJsonArray | toYaml | nindent 8 }}
         {{- end }}
         {{- $tokenSecret := get $annotations "dapr.io/app-token-secret" }}
         {{- if and $tokenSecret (not (hasKey $app.env "APP_API_TOKEN")) }}

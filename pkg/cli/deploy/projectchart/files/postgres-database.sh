@@ -1,0 +1,17 @@
+# shellcheck shell=sh
+# During an upgrade, the server's old pod may lack the user dapr, so each failure is retried.
+until PGCONNECT_TIMEOUT=2 psql --username postgres --dbname postgres --no-psqlrc --quiet --output /dev/null --set ON_ERROR_STOP=1 \
+  --set name="$DATABASE_NAME" --set password="$DATABASE_PASSWORD" <<'SQL'
+SET search_path = pg_catalog;
+-- An error must not write a password into the server's log.
+SET log_min_error_statement = panic;
+-- The pods of all apps may start at once.
+SELECT pg_advisory_lock(hashtext('the databases of apps'));
+GRANT CONNECT, TEMPORARY ON DATABASE postgres TO dapr;
+REVOKE ALL ON DATABASE postgres, template1 FROM PUBLIC;
+SELECT format('CREATE ROLE %I', :'name') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'name') \gexec
+SELECT format('CREATE DATABASE %I OWNER %I', :'name', :'name') WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'name') \gexec
+REVOKE ALL ON DATABASE :"name" FROM PUBLIC;
+ALTER ROLE :"name" LOGIN PASSWORD :'password';
+SQL
+do sleep 1; done
