@@ -70,6 +70,12 @@ func SetProjectNamespace(cmd *cobra.Command, namespace string) {
 	_ = cmd.Flags().SetAnnotation("namespace", ofProject, nil) // It fails only for a flag that is not defined.
 }
 
+// SetAsTyped sets a flag as if the command line gave it. The flag must exist, and accept the value.
+func SetAsTyped(cmd *cobra.Command, name, value string) {
+	_ = cmd.Flags().Set(name, value)
+	delete(cmd.Flags().Lookup(name).Annotations, notTyped)
+}
+
 // Typed reports whether the command line gives a flag, rather than the environment or the configuration file.
 func Typed(f *pflag.Flag) bool {
 	_, bound := f.Annotations[notTyped]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
@@ -40,8 +41,12 @@ type Factory struct {
 	Executable func() (string, error)
 	// Programs returns where the runtime's programs are installed from.
 	Programs func() (install.Source, error)
-	// Cluster returns a client of the cluster that the Target and the environment choose. It sends no request.
+	// Cluster returns a client of the cluster that the Target and the environment choose. It sends no request, except
+	// the one that verifies the cluster of an Environment.
 	Cluster func() (*kubernetes.Client, error)
+	// OpenEnvironment returns any environment of the command's project, with a client of its verified cluster. It works
+	// without -e too. The root command sets it.
+	OpenEnvironment func(ctx context.Context, name string) (*environment.Environment, error)
 	// Now returns the current time.
 	Now func() time.Time
 	// Status prints status lines.

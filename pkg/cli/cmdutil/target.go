@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 )
 
@@ -22,6 +23,8 @@ type Target struct {
 	SchedulerNamespace string
 	// Addresses is set by --sidecars. Unless it is nil, its sidecars replace those of this machine.
 	Addresses *addressed.List
+	// Environment is set by -e, and is nil without it. Factory.Cluster then returns its cluster.
+	Environment *environment.Environment
 }
 
 // KubernetesFlag defines -k for a command that can act on a cluster.
@@ -60,10 +63,15 @@ func CheckNamespace(namespace string) error {
 }
 
 func (f *Factory) cluster() (*kubernetes.Client, error) {
-	return kubernetes.Connect(kubernetes.Options{
+	return kubernetes.Connect(f.ClusterOptions())
+}
+
+// ClusterOptions returns what the flags and the variables say about the cluster.
+func (f *Factory) ClusterOptions() kubernetes.Options {
+	return kubernetes.Options{
 		Kubeconfig: f.Kubeconfig,
 		Context:    f.KubeContext,
 		Getenv:     f.Env.Get,
 		Warn:       func(text string) { f.Status.Warning("Warning from the cluster: %s", text) },
-	})
+	}
 }

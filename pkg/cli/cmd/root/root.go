@@ -158,6 +158,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	)
 	cmd.AddCommand(NewCmdCompletion(f), cmdutil.NewCmdWatchdog(f))
 	addSidecarsFlag(cmd)
+	addEnvironmentFlag(cmd, f)
 	addCommonForms(cmd, f)
 	return cmd
 }

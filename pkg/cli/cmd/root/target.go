@@ -1,14 +1,26 @@
 package root
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 )
 
 // resolveTarget turns the flags into the place and the namespace in which a command acts. It runs before each command,
 // and leaves its result in the Factory's Target and in the flag --namespace.
 func resolveTarget(cmd *cobra.Command, args []string, f *cmdutil.Factory) error {
+	f.OpenEnvironment = func(ctx context.Context, name string) (*environment.Environment, error) {
+		return openEnvironment(ctx, cmd, args, f, name)
+	}
+	if isTyped(cmd, cmdutil.EnvironmentFlag) {
+		return followEnvironment(cmd, args, f)
+	}
+	if isOn(cmd, cmdutil.NewClusterFlagName) {
+		return cmdutil.FlagErrorf("--new-cluster needs --environment")
+	}
 	if err := useAddresses(cmd, f); err != nil {
 		return err
 	}
