@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
@@ -25,20 +26,25 @@ func (f *Factory) Source(namespace string) (source.Source, error) {
 	if f.Addresses != nil {
 		return source.AtAddresses(f.Addresses, namespace), nil
 	}
-	s := source.Source{Namespace: namespace, Token: f.Env.Get("DAPR_API_TOKEN")}
-	if f.Kubernetes {
-		return f.inCluster(s)
+	if !f.Kubernetes {
+		return f.onMachine(source.Source{Namespace: namespace, Token: f.Env.Get("DAPR_API_TOKEN")})
 	}
-	return f.onMachine(s)
-}
-
-func (f *Factory) inCluster(s source.Source) (source.Source, error) {
 	cluster, err := f.Cluster()
 	if err != nil {
-		return s, err
+		return source.Source{Namespace: namespace}, err
 	}
-	s.Cluster = cluster
+	return f.ClusterSource(cluster, namespace), nil
+}
+
+// ClusterSource is Source for a command that has the client of the Target's cluster already.
+func (f *Factory) ClusterSource(cluster *kubernetes.Client, namespace string) source.Source {
+	s := source.Source{Cluster: cluster, Namespace: namespace, Token: f.Env.Get("DAPR_API_TOKEN")}
 	s.Flags = source.CommandArguments("", nil, "--kubeconfig", f.Kubeconfig, "--context", f.KubeContext)
+	if e := f.Environment; e != nil {
+		s.Environment = source.Environment{Flags: append([]string{"-e", e.Name}, s.Flags...), Namespace: e.Namespace}
+		// Commands for another namespace, and those of kubectl, need the context that the environment has chosen.
+		s.Flags = source.CommandArguments("", nil, "--kubeconfig", f.Kubeconfig, "--context", cluster.ContextName())
+	}
 	s.Scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
 		namespace, err := f.FindScheduler(ctx, cluster, s.Namespace)
 		if err != nil {
@@ -46,7 +52,7 @@ func (f *Factory) inCluster(s source.Source) (source.Source, error) {
 		}
 		return cluster.Scheduler(ctx, namespace)
 	}
-	return s, nil
+	return s
 }
 
 func (f *Factory) onMachine(s source.Source) (source.Source, error) {

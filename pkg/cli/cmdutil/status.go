@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/briandowns/spinner"
@@ -42,7 +43,9 @@ type Printer struct {
 	asJSON  func() bool
 	// format is the command's output format, such as "json".
 	format string
-	mu     sync.Mutex
+	// rewrite changes the commands that a line suggests. It may be nil.
+	rewrite atomic.Pointer[func(string) string]
+	mu      sync.Mutex
 }
 
 // NewPrinter returns a Printer. It calls asJSON for every line, because the flag is
@@ -54,6 +57,17 @@ func NewPrinter(streams *iostreams.IOStreams, now func() time.Time, asJSON func(
 // SetFormat tells the printer the format of the command's output, before the command runs. With json and yaml, all
 // lines go to the error stream. With json, they are JSON too.
 func (p *Printer) SetFormat(format string) { p.format = format }
+
+// SetRewrite makes the printer pass each line through a function, which must leave its own results unchanged.
+func (p *Printer) SetRewrite(rewrite func(string) string) { p.rewrite.Store(&rewrite) }
+
+// Rewritten returns a text as a status line would have it, for advice that is printed in another way.
+func (p *Printer) Rewritten(text string) string {
+	if rewrite := p.rewrite.Load(); rewrite != nil {
+		return (*rewrite)(text)
+	}
+	return text
+}
 
 // IsJSON reports whether status lines are JSON objects.
 func (p *Printer) IsJSON() bool { return p.format == "json" || p.asJSON() }
@@ -103,7 +117,7 @@ func (p *Printer) write(w io.Writer, line statusLine, format string, args []any)
 		w = p.streams.ErrOut
 	}
 	if p.IsJSON() {
-		line.Time, line.Msg = p.now().UTC(), iostreams.Plain(fmt.Sprintf(format, args...))
+		line.Time, line.Msg = p.now().UTC(), p.Rewritten(iostreams.Plain(fmt.Sprintf(format, args...)))
 		for _, arg := range args {
 			if err, ok := arg.(error); ok {
 				line.ErrorCode = sidecarapi.ErrorCode(err)
@@ -119,7 +133,7 @@ func (p *Printer) write(w io.Writer, line statusLine, format string, args []any)
 	if p.streams.SymbolsEnabled() {
 		prefix = symbols[line.Status]
 	}
-	fmt.Fprintln(w, prefix+printable.Sprintf(format, args...))
+	fmt.Fprintln(w, prefix+p.Rewritten(printable.Sprintf(format, args...)))
 }
 
 func (p *Printer) print(kind Status, format string, args []any) {

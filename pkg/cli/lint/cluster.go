@@ -69,6 +69,9 @@ func workloadOf(o *manifest.Object) (workload, bool) {
 // forCluster reports whether a resource is meant for a cluster, and not for this machine. Its namespace is no sign of
 // that, because self-hosted apps have namespaces too.
 func (c *checker) forCluster(h *resource.Header) bool {
+	if _, found := environmentOf(h.Source.File); found {
+		return true
+	}
 	directory := c.dirOf(h.Source.File)
 	switch {
 	case c.allForCluster:

@@ -27,6 +27,24 @@ type Result struct {
 	Read []resource.Resource
 	// Mistakes are sorted by file and line. The harmless ones do not keep a sidecar from using the resource.
 	Mistakes []*resource.Error
+	// Environments has those whose files are among the paths. Only their resources are checked.
+	Environments []Environment
+}
+
+// Add adds each mistake of a joined error. Those that name no file are about the one with the path.
+func (r *Result) Add(path string, err error) {
+	if err == nil {
+		return
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, e := range joined.Unwrap() {
+			r.Add(path, e)
+		}
+		return
+	}
+	mistake := &resource.Error{File: path, Message: err.Error()}
+	errors.As(err, &mistake)
+	r.Mistakes = append(r.Mistakes, mistake)
 }
 
 // Check reads files, and directories with their subdirectories. In directories, it ignores files that are neither
@@ -138,22 +156,6 @@ func (c *checker) loads(u use, h *resource.Header) bool {
 func (c *checker) together(a, b *resource.Header) bool {
 	return filepath.Dir(a.Source.File) == filepath.Dir(b.Source.File) ||
 		slices.ContainsFunc(c.uses, func(u use) bool { return c.loads(u, a) && c.loads(u, b) })
-}
-
-// add adds every mistake in a joined error.
-func (c *checker) add(path string, err error) {
-	if err == nil {
-		return
-	}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		for _, e := range joined.Unwrap() {
-			c.add(path, e)
-		}
-		return
-	}
-	mistake := &resource.Error{File: path, Message: err.Error()}
-	errors.As(err, &mistake)
-	c.result.Mistakes = append(c.result.Mistakes, mistake)
 }
 
 func (c *checker) checkResource(r resource.Resource) {

@@ -12,6 +12,13 @@ import (
 
 // This file writes the commands that the dashboard and the list of what needs attention suggest.
 
+// Environment is the one of a project through which a source was opened.
+type Environment struct {
+	// Flags choose it, with its cluster and its Namespace.
+	Flags     []string
+	Namespace string
+}
+
 // CommandArguments returns those of a command: its words, the operands, and the flags that have a value. The flags are
 // pairs of name and value.
 func CommandArguments(words string, operands []string, flags ...string) []string {
@@ -49,6 +56,9 @@ func commandLine(src Source, args, namespaceFlag []string) string {
 		return ""
 	}
 	flags = slices.Concat(flags, namespaceFlag, src.Flags)
+	if len(src.Environment.Flags) > 0 && src.Environment.Namespace == src.Namespace {
+		flags = src.Environment.Flags
+	}
 	at := slices.Index(args, "--")
 	if at < 0 {
 		at = len(args)

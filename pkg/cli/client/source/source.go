@@ -36,6 +36,8 @@ type Source struct {
 	PodTokens *sidecars.PodTokens
 	// Flags make a command use the same runtime directory or kubeconfig.
 	Flags []string
+	// Environment is zero without -e.
+	Environment Environment
 
 	// Examine runs the checks of "dapr doctor". Only a source that is opened for monitoring is sure to have it.
 	Examine func(context.Context) []finding.Finding

@@ -30,6 +30,8 @@ type options struct {
 
 	storeLogins, dryRun bool
 	exportDir, format   string
+	// onlyChecks is set for "dapr lint", which neither prints warnings here nor installs the runtime.
+	onlyChecks bool
 }
 
 // NewCmdDeploy returns the command "dapr deploy".
@@ -51,9 +53,17 @@ If a new pod crashes, fails its health check, or lacks an activity or a componen
 command rolls back, unless the old code would break the workflows that have started
 meanwhile. After an interruption, run it again. "dapr undeploy" removes the release.
 
-As with Helm, give --values and --set each time. With --export, the command only writes
-files, and needs neither a cluster nor a container engine.`,
+With -e, it deploys to an environment, such as staging. The first such deployment writes the
+cluster, the namespace and the registry into environments/NAME/environment.yaml, which also
+has the environment's values. Without -e, give --values and --set each time, as with Helm.
+
+With --export, the command only writes files, and needs neither a cluster nor a container
+engine.`,
 		Example: `  dapr deploy -f shop --image-registry registry.example.com/team
+
+  # Create the environment staging, and later deploy to it again
+  dapr deploy -e staging --context test --image-registry registry.example.com/team
+  dapr deploy -e staging
 
   # Run three pods of one app, and first see what would change
   dapr deploy -f shop --set apps.orders.replicas=3 --dry-run
@@ -66,13 +76,17 @@ files, and needs neither a cluster nor a container engine.`,
 			if err := opts.check(cmd); err != nil {
 				return err
 			}
+			if err := opts.followEnvironment(cmd); err != nil {
+				return err
+			}
 			// Kubernetes' library would log an error for each response that the end of a wait interrupts.
 			return opts.run(logr.NewContext(cmd.Context(), logr.Discard()))
 		},
 	}
 	opts.define(cmd)
+	cmdutil.NewClusterFlag(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&opts.builder.Registry, "image-registry", "", "Registry with path that gets the images (default: that of the last deployment)")
+	flags.StringVar(&opts.builder.Registry, "image-registry", "", "Registry with path that gets the images (default: that of the environment, or of the last deployment)")
 	flags.BoolVar(&opts.builder.Insecure, "insecure", false, "Connect to the registry without TLS")
 	cmdutil.EnumVar(cmd, &opts.builder.Engine, "container-runtime", "", "", "Program that builds the images (default: the first that responds)", appimage.Engines()...)
 	flags.StringArrayVar(&opts.files, "values", nil, "YAML file with values for the project's chart (repeatable)")
@@ -139,6 +153,11 @@ func (opts *options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !opts.dryRun { // If this deployment fails, "dapr logs" and "dapr secrets" need the environment already.
+		if err := opts.SaveEnvironment(); err != nil {
+			return err
+		}
+	}
 	if mtls, err := r.Cluster.MTLS(ctx); err == nil && !mtls.Enabled { // It is on unless the user can see that it is off.
 		in.WithoutMTLS = true
 		facts = opts.factsOf(in)
@@ -183,8 +202,7 @@ func (opts *options) showChanges(ctx context.Context, d *release.Deployment) err
 
 // printCommands suggests how to call the apps that listen, and how to see them.
 func (opts *options) printCommands(project *mapping.Project, r *release.Release) {
-	where := source.Source{Cluster: r.Cluster, Namespace: r.Namespace}
-	where.Flags = source.CommandArguments("", nil, "--context", opts.KubeContext, "--kubeconfig", opts.Kubeconfig)
+	where := opts.ClusterSource(r.Cluster, r.Namespace)
 	line := func(args ...string) printable.Lines {
 		return printable.Lines("\n    " + source.CommandFor(where, args...))
 	}

@@ -24,7 +24,7 @@ type inputs struct {
 
 func (opts *options) readInputs(ctx context.Context) (in inputs, err error) {
 	in.file, err = opts.readRunFile()
-	if in.file != nil {
+	if in.file != nil && !opts.onlyChecks {
 		for _, w := range in.file.Warnings {
 			opts.Status.Warning("%s", w)
 		}
@@ -37,9 +37,10 @@ func (opts *options) readInputs(ctx context.Context) (in inputs, err error) {
 		return in, err
 	}
 	in.namespace = cmp.Or(opts.namespace, name)
-	if in.overrides, err = chartflags.ReadOverrides(opts.files, opts.set); err != nil {
+	if in.overrides, err = chartflags.ReadOverrides(opts.files, opts.set, valuesOf(opts.Environment)...); err != nil {
 		return in, err
 	}
+	in.Environment = opts.Environment
 	in.Given = in.overrides.Given
 	in.Machine.Home, _ = opts.Env.Home()
 	if slices.ContainsFunc(in.file.Apps, func(app runfile.App) bool { return len(app.ResourcesPaths) == 0 }) {
@@ -70,7 +71,10 @@ func (opts *options) defaultResources(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := opts.Daprd(ctx, l, opts.Status.Info); err != nil || !layout.Exists(l.Components()) { // it may install the defaults
+	if !opts.onlyChecks {
+		_, err = opts.Daprd(ctx, l, opts.Status.Info) // It may install the defaults.
+	}
+	if err != nil || !layout.Exists(l.Components()) {
 		return "", err
 	}
 	return l.Components(), nil

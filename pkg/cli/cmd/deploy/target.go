@@ -29,7 +29,7 @@ type target struct {
 func (t *target) define(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&t.runFile, "run-file", "f", "", "Run file of the project, or its directory (default: the nearest dapr.yaml in this directory or above)")
-	flags.StringVarP(&t.namespace, "namespace", "n", "", "Namespace of the project (default: its name)")
+	flags.StringVarP(&t.namespace, "namespace", "n", "", "Namespace of the project (default: its name, or PROJECT-NAME for a new environment)")
 	flags.IntVar(&t.timeout, "timeout", 300, "Timeout of each wait for pods, in seconds")
 	flags.BoolVarP(&t.yes, "yes", "y", false, "Answer all questions with yes, which waives no safeguard")
 	// A variable that is meant for another command must not choose what is changed.

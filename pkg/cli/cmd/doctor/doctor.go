@@ -123,6 +123,9 @@ func doctorRun(ctx context.Context, opts *doctorOptions) error {
 	if err := ctx.Err(); err != nil {
 		return err // an incomplete report would look like a complete one
 	}
+	for i := range r.Findings {
+		r.Findings[i].Fix = opts.Status.Rewritten(r.Findings[i].Fix)
+	}
 	r.Summary = doctor.Summarize(r.Findings)
 	if err := opts.show(r); err != nil {
 		return err

@@ -137,7 +137,7 @@ const findTimeout = 10 * time.Second
 
 // findControlPlane returns the namespace of the current cluster's control plane, or else the default one.
 func (opts *injectOptions) findControlPlane(ctx context.Context) string {
-	clusterGiven := opts.Kubeconfig != "" || opts.KubeContext != ""
+	clusterGiven := opts.Kubeconfig != "" || opts.KubeContext != "" || opts.Environment != nil
 	cluster, err := opts.Cluster()
 	switch {
 	case err != nil && !clusterGiven:

@@ -55,6 +55,9 @@ pod. That applies to all files with --kubernetes, and otherwise to those beside 
 that requests a sidecar, in a Kustomization, or in a chart's templates, unless a run file
 loads them. Include the workloads in the paths, because they show the volumes.
 
+For each environment of a project, it reports what "dapr deploy -e" would refuse before it
+contacts the cluster.
+
 Each line of the output names the file and the line, so that editors can open it. The
 exit code is 1 when there are errors. Warnings do not change it, unless --strict makes
 them errors.`,
@@ -99,7 +102,7 @@ type mistake struct {
 func lintRun(ctx context.Context, opts *lintOptions) error {
 	home, _ := opts.Env.Home() // without a home, "~/" in a run file is a mistake
 	check := lint.Check
-	if opts.kubernetes {
+	if opts.kubernetes && opts.Environment == nil { // A deployment replaces the local stores of a project.
 		check = lint.CheckForCluster
 	}
 	result, err := check(opts.Env, opts.paths, home)
@@ -111,6 +114,7 @@ func lintRun(ctx context.Context, opts *lintOptions) error {
 	} else if err != nil {
 		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "%v", err)
 	}
+	opts.checkEnvironments(ctx, result)
 	mistakes, errors, warnings := make([]mistake, len(result.Mistakes)), 0, 0
 	for i, m := range result.Mistakes {
 		mistakes[i] = mistake{File: m.File, Line: m.Line, Severity: "error", Kind: m.Kind, Name: m.Name, Field: m.Field, Message: m.Message}

@@ -79,7 +79,7 @@ your apps call, use "dapr mcpservers".`,
 
 func mcpRun(ctx context.Context, opts *options) error {
 	o := mcpserver.Options{AllowChanges: opts.allowChanges, Kubernetes: opts.Kubernetes, Env: opts.Env}
-	o.DefaultCluster = opts.Kubeconfig+opts.KubeContext+opts.Env.Get("KUBECONFIG") == ""
+	o.DefaultCluster = opts.Environment == nil && opts.Kubeconfig+opts.KubeContext+opts.Env.Get("KUBECONFIG") == ""
 	o.Home, _ = opts.Env.Home() // without one, "~/" in a run file is a mistake
 	var err error
 	if o.Folder, err = projectDir(opts.project, o.Home); err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,10 @@ import (
 )
 
 // ownNamespace lists the commands whose --namespace is not that of the apps. An environment gives them only its cluster.
-var ownNamespace = []string{"annotate", "init", "inject", "migrate", "mtls", "uninstall", "upgrade", "version"}
+var ownNamespace = []string{
+	"annotate", "init", "inject", "migrate", "mtls", "uninstall", "upgrade", "version",
+	"scheduler export", "scheduler import", "scheduler recover", // They cover all namespaces.
+}
 
 // addEnvironmentFlag defines -e for each command that can act on a cluster.
 func addEnvironmentFlag(cmd *cobra.Command, f *cmdutil.Factory) {
@@ -34,10 +36,10 @@ func addEnvironmentFlag(cmd *cobra.Command, f *cmdutil.Factory) {
 		shorthand = ""
 	}
 	usage := "Use the cluster and the namespace of this environment of the project"
-	switch group := wordsOf(cmd)[0]; {
-	case group == "lint":
+	switch {
+	case cmd.Name() == "lint":
 		usage = "Check only this environment of the project (default: all)"
-	case slices.Contains(ownNamespace, group):
+	case hasOwnNamespace(wordsOf(cmd)):
 		usage = "Use the cluster of this environment of the project"
 	}
 	flags.StringP(cmdutil.EnvironmentFlag, shorthand, "", usage)
@@ -115,6 +117,7 @@ func followEnvironment(cmd *cobra.Command, args []string, f *cmdutil.Factory) er
 	if cmd.Flag("kubernetes") != nil {
 		cmdutil.SetAsTyped(cmd, "kubernetes", "true")
 	}
+	f.Kubernetes = true
 	f.Environment = e
 	f.Cluster = clusterOf(cmd, f, e)
 	return nil
@@ -145,7 +148,7 @@ func meansNewEnvironment(cmd *cobra.Command, e *environment.Environment) bool {
 // takeNamespace sets --namespace, if that is the one of the apps.
 func takeNamespace(cmd *cobra.Command, e *environment.Environment) error {
 	flag := cmd.Flag("namespace")
-	if flag == nil || slices.Contains(ownNamespace, wordsOf(cmd)[0]) || isOn(cmd, "all-namespaces") {
+	if flag == nil || hasOwnNamespace(wordsOf(cmd)) || isOn(cmd, "all-namespaces") {
 		return nil
 	}
 	if cmdutil.Typed(flag) {
@@ -169,8 +172,12 @@ func clusterOf(cmd *cobra.Command, f *cmdutil.Factory, e *environment.Environmen
 		if e.Cluster != nil {
 			return e.Cluster, nil
 		}
-		err := connect(cmd.Context(), f.ClusterOptions())
-		return e.Cluster, err
+		if err := connect(cmd.Context(), f.ClusterOptions()); err != nil {
+			return nil, err
+		}
+		where := f.ClusterSource(e.Cluster, e.Namespace)
+		f.Status.SetRewrite(func(message string) string { return inEnvironment(where, message) })
+		return e.Cluster, nil
 	}
 }
 

@@ -280,7 +280,7 @@ func (opts *runOptions) ignored(cmd *cobra.Command) {
 
 // namesCluster reports whether a flag selects the cluster.
 func namesCluster(flag string) bool {
-	return flag == "kubernetes" || flag == "kubeconfig" || flag == "context"
+	return flag == "kubernetes" || flag == "kubeconfig" || flag == "context" || flag == cmdutil.EnvironmentFlag
 }
 
 func runRun(ctx context.Context, opts *runOptions) error {

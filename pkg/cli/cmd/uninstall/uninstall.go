@@ -95,7 +95,7 @@ namespace is deleted too if "dapr init" created it and it has no other pods.`,
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Print what would be removed, and remove nothing")
 	cmdutil.KubernetesFlag(flags, f, "Uninstall from a Kubernetes cluster")
 	flags.BoolVar(&opts.dev, "dev", false, "With -k: also remove what \"dapr init --kubernetes --dev\" created")
-	flags.BoolVarP(&opts.yes, "yes", "y", false, "With -k and --all: delete the apps' Components and other resources without asking")
+	flags.BoolVarP(&opts.yes, "yes", "y", false, "With -k and --all: delete the apps' Components and other resources without asking. With -e: remove the control plane without asking")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "With -k: namespace of the control plane (default: found automatically, if there is only one)")
 	flags.IntVar(&opts.timeout, "timeout", 300, "With -k: timeout of the removal in seconds")
 	cmdutil.ClusterFlags(cmd, f)
@@ -175,6 +175,9 @@ func clusterRun(ctx context.Context, opts *uninstallOptions) error {
 	case removal.Version == "" && !opts.all && !opts.dev:
 		return nil
 	}
+	if err := opts.confirmBeyondEnvironment(); err != nil {
+		return err
+	}
 	p.Info("Removing Dapr from the namespace %s of %s", removal.Namespace, controlPlane.Cluster)
 	if opts.all && len(removal.Claims) > 0 {
 		p.Warning("All jobs and reminders will be deleted with the scheduler's volumes")
@@ -233,6 +236,20 @@ func (opts *uninstallOptions) confirm() error {
 		return err
 	}
 	return errors.New("nothing was deleted")
+}
+
+// confirmBeyondEnvironment asks a user who gives -e, and so may mean to remove only that environment.
+func (opts *uninstallOptions) confirmBeyondEnvironment() error {
+	if opts.Environment == nil || opts.yes {
+		return nil
+	}
+	if opts.IOStreams.IsStdinTTY() {
+		question := "Remove the control plane, which all projects and environments in this cluster need?"
+		if yes, err := cmdutil.Confirm(opts.IOStreams.In, opts.IOStreams.Out, question); yes || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf(`nothing was removed: "dapr undeploy -e %s" removes only that environment, and --yes the control plane of its whole cluster`, opts.Environment.Name)
 }
 
 func showRemoval(p *cmdutil.Printer, r *installer.UninstallPlan, all bool) {

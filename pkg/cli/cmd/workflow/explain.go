@@ -52,7 +52,11 @@ func (opts *options) sameApp(cmd *cobra.Command) string {
 	if opts.Addresses != nil {
 		b.WriteString("--sidecars=" + opts.Addresses.String() + " ")
 	}
-	for _, name := range []string{"kubernetes", "kubeconfig", "context", "namespace", "app-id"} {
+	names := []string{"kubernetes", "kubeconfig", "context", "namespace", "app-id"}
+	if opts.Environment != nil {
+		names = []string{cmdutil.EnvironmentFlag, "kubeconfig", "context", "app-id"}
+	}
+	for _, name := range names {
 		switch f := cmd.Flag(name); {
 		case !f.Changed || f.Value.String() == "":
 		case f.Value.String() == f.NoOptDefVal:

@@ -133,19 +133,22 @@ func (e *Environment) ChooseNamespace(namespace string) error {
 	return nil
 }
 
+// Others returns the project's other environments. It leaves out those whose file has a mistake, which no command can use.
+func (e *Environment) Others() (others []*Environment) {
+	for _, name := range Names(e.RunFile) {
+		if other, err := load(e.RunFile, e.Project, name); err == nil && name != e.Name {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
 // checkApart refuses an environment that would share its release and its data with another one.
 func (e *Environment) checkApart() error {
-	for _, name := range Names(e.RunFile) {
-		if name == e.Name {
-			continue
-		}
-		other, err := load(e.RunFile, e.Project, name)
-		if err != nil {
-			continue // No command can use that environment.
-		}
+	for _, other := range e.Others() {
 		if other.Namespace == e.Namespace && other.identity.isSame(e.identity) {
-			return fmt.Errorf("the environments %s and %s would be one, because both have the namespace %s in the same cluster: give the newer one another namespace in its %s",
-				e.Name, other.Name, e.Namespace, FileName)
+			return fmt.Errorf("the environments %s and %s would be one, because both have the namespace %s in the same cluster: give the newer one another namespace",
+				e.Name, other.Name, e.Namespace)
 		}
 	}
 	return nil

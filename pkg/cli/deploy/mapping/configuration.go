@@ -13,9 +13,7 @@ import (
 
 // addConfigurations returns the Configuration of each of the apps. Those with equal settings get the same name.
 func (r *resources) addConfigurations() (all []*resource.Configuration) {
-	for _, app := range r.apps {
-		all = append(all, r.loadConfiguration(app))
-	}
+	all = r.loadConfigurations()
 	for i, app := range r.apps {
 		config := all[i]
 		if r.options.Target == Compose {

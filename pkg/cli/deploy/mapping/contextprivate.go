@@ -52,7 +52,7 @@ func (p *Project) privateFiles(file *runfile.File) (found []private) {
 			found = append(found, private{path: resolved(path)})
 		}
 	}
-	return append(found, p.privateInExport(len(withSecret) > 0)...)
+	return slices.Concat(found, p.privateInExport(len(withSecret) > 0), p.privateOfEnvironments(file.Path))
 }
 
 // privateInExport returns the files that an export is about to write. It has the resources as they are written.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
@@ -30,6 +31,8 @@ type Project struct {
 	SecretEnv map[string]map[string]string
 	// SidecarNeeds has the variables that the settings of an app's resources name, by app ID.
 	SidecarNeeds map[string][]string
+	// OtherEnvironments has the namespaces of the project's other environments.
+	OtherEnvironments []string
 	// Warnings are about what differs from this machine.
 	Warnings []string
 
@@ -64,6 +67,8 @@ type Options struct {
 	WithoutMTLS bool
 	// Given has the user's values, which can remove an obstacle.
 	Given projectchart.Values
+	// Environment is nil without -e. Its values are in Given.
+	Environment *environment.Environment
 	// ExportDir, which may be "", and ValueFiles are absolute paths.
 	ExportDir  string
 	ValueFiles []string
@@ -92,6 +97,7 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 		p.addApp(app.AppID, mapped)
 	}
 	r.addToValues()
+	p.noteEnvironment()
 	p.finishBuilds(file)
 	return p, p.obstacles
 }

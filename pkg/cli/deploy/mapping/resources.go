@@ -45,8 +45,9 @@ func (u *used) component() *resource.Component {
 func (p *Project) loadResources(file *runfile.File) *resources {
 	r := &resources{Project: p, file: file, loaded: make(map[resource.Source]bool)}
 	var own, initial []*used
+	byApp := r.loadAll()
 	for i, app := range file.Apps {
-		for _, one := range r.load(app) {
+		for _, one := range byApp[i] {
 			u := &used{Resource: one, apps: []string{p.apps[i].AppID}, dir: app.ComponentDir(), isDefault: defaults.IsFile(one.Head().Source.File)}
 			if u.isDefault {
 				initial = append(initial, u)

@@ -51,7 +51,7 @@ func (p *planner) checkName() {
 			p.leave(fmt.Sprintf("this project was deployed as %s in the namespace %s, which keeps running, and keeps its data", other.Name, other.Namespace),
 				fmt.Sprintf(`Write "name: %s" into the run file. %s`, other.Name, p.howToMove(other.Namespace)))
 		case slices.Equal(other.Apps, p.Data.Apps):
-			p.warn("The project %s in the namespace %s has the same apps. This is a second project, which gets none of its data", other.Name, other.Namespace)
+			p.warnOfTwin(other)
 		}
 	}
 }

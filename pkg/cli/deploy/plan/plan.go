@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -155,7 +154,7 @@ func (p *planner) plan(ctx context.Context) (*Plan, error) {
 		p.checkRevision()
 	}
 	if len(p.obstacles) > 0 {
-		return nil, printable.KeepLines(fmt.Errorf("the project cannot be deployed:\n  %s", strings.Join(p.obstacles, "\n  ")))
+		return nil, &RefusalError{Obstacles: p.obstacles}
 	}
 	return &p.Plan, nil
 }
@@ -174,6 +173,7 @@ func (p *planner) chooseValues() (err error) {
 	}
 	p.keepPrefixes()
 	if p.Cluster != nil {
+		p.checkEnvironment()
 		p.checkForgottenValues()
 		p.planSecrets()
 		p.planLosses()
@@ -215,6 +215,7 @@ func (p *planner) render(ctx context.Context) error {
 func (p *planner) checkRevision() {
 	p.checkData()
 	p.checkSharedTables()
+	p.checkManifests()
 	if p.Cluster != nil {
 		p.checkVolumes()
 		p.checkScheduler()
@@ -222,9 +223,11 @@ func (p *planner) checkRevision() {
 	}
 }
 
-// Deployments returns those among the objects of a revision. Each has the name of its app.
+// Deployments returns those of the apps among the objects of a revision. Each has the name of its app.
 func Deployments(objects []*unstructured.Unstructured) []*unstructured.Unstructured {
-	return slices.DeleteFunc(slices.Clone(objects), func(o *unstructured.Unstructured) bool { return o.GetKind() != "Deployment" })
+	return slices.DeleteFunc(slices.Clone(objects), func(o *unstructured.Unstructured) bool {
+		return o.GetKind() != "Deployment" || projectchart.ManifestFile(o) != ""
+	})
 }
 
 // changeApps calls change for the values of each app.

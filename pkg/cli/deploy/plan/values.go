@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"path"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 )
 
@@ -14,11 +16,15 @@ import (
 func (p *planner) checkForgottenValues() {
 	forgotten := slices.DeleteFunc(slices.Clone(p.Cluster.LastValues.Overrides), func(name string) bool {
 		isRemembered := strings.HasPrefix(name, "postgres.tablePrefixes.") || strings.HasPrefix(name, "redis.keyPrefixes.")
-		return isRemembered || p.isOfRemovedApp(name) || slices.Contains(p.Values.Overrides, name)
+		wasInFile := slices.Contains(p.Cluster.LastValues.EnvironmentValues, name) // To remove it there is no accident.
+		return isRemembered || wasInFile || p.isOfRemovedApp(name) || slices.Contains(p.Values.Overrides, name)
 	})
+	fix := "repeat its --values and --set"
+	if name := p.Values.Environment; name != "" {
+		fix = "write that under values in " + path.Join(environment.DirName, name, environment.FileName)
+	}
 	if len(forgotten) > 0 && !p.ResetValues {
-		p.refuse("the last deployment was given %s, and this one is not: repeat its --values and --set, or add --reset-values to return to the defaults",
-			strings.Join(forgotten, ", "))
+		p.refuse("the last deployment was given %s, and this one is not: %s, or add --reset-values to return to the defaults", strings.Join(forgotten, ", "), fix)
 	}
 }
 

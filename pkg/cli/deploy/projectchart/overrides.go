@@ -14,18 +14,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 )
 
-// Overrides are the values that the user has given with --values and --set. The zero value has none.
+// Overrides are the values that the user has given in an environment, and with --values and --set. The zero value has none.
 type Overrides struct {
 	// Given is their typed form, in which a value that is "", 0 or false can look like a missing one.
 	Given Values
 
 	tree Object
+	// ofEnvironment has the sorted names of those in the file of the environment.
+	ofEnvironment []string
 }
 
 // Document is a document of a file of values, as package yamlfile returns it.
 type Document struct {
 	Path string
 	Node *yaml.Node
+	// OfEnvironment says that each deployment gets the document, so that a value which it has lost was not forgotten.
+	OfEnvironment bool
 }
 
 // ReadOverrides reads the documents, and then the expressions of --set. A later value replaces an earlier one.
@@ -35,7 +39,11 @@ func ReadOverrides(documents []Document, set []string) (o Overrides, err error) 
 	tree := Object{}
 	for _, document := range documents {
 		d.file = document.Path
-		tree = loader.MergeMaps(tree, d.root(document.Node))
+		values := d.root(document.Node)
+		if document.OfEnvironment {
+			o.ofEnvironment = Overrides{tree: values}.Names()
+		}
+		tree = loader.MergeMaps(tree, values)
 	}
 	// An expression can change one item of a file's list, so it goes into the same tree, which is then checked again.
 	for _, expression := range set {
@@ -143,6 +151,7 @@ func Merge(generated Values, o Overrides) (Values, error) {
 		return Values{}, err
 	}
 	merged.Overrides = o.Names()
+	merged.EnvironmentValues = o.ofEnvironment
 	merged.Components = nil // The generated components have them already.
 	for _, id := range slices.Sorted(maps.Keys(merged.Apps)) {
 		problems = append(problems, checkLimits("apps."+id, merged.App(id).Resources)...)

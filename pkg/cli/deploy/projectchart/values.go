@@ -26,6 +26,12 @@ type Values struct {
 	Postgres         Postgres             `json:"postgres,omitzero"`
 	Redis            Redis                `json:"redis,omitzero"`
 
+	// Environment is the name of the project's environment, or "". EnvironmentValues has those of the Overrides that are in its file.
+	Environment       string   `json:"environment,omitempty" generated:"give --environment"`
+	EnvironmentValues []string `json:"environmentValues,omitempty" generated:"remove it"`
+	// Manifests has the JSON text of each of the environment's objects that is no resource of Dapr.
+	Manifests []string `json:"manifests,omitempty" generated:"put an object into the directory resources of an environment"`
+
 	// RuntimeImage contains /controlplane. It is "" if the cluster's control plane is too old to offer one.
 	RuntimeImage       string   `json:"runtimeImage,omitempty"`
 	RuntimePullSecrets []string `json:"runtimePullSecrets,omitempty" generated:"set imagePullSecrets"`

@@ -86,6 +86,9 @@ func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err 
 	if d.plan, err = plan.Draft(ctx, d.Facts); err != nil { // The objects decide which permissions are needed to read the other facts.
 		return nil, err
 	}
+	if err := d.checkManifests(); err != nil {
+		return nil, err
+	}
 	err = d.requirePermissions(ctx, d.plan.Objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "get,list,create pods",
 		"get pods/log", "create pods/portforward", "create,delete jobs.batch")
 	if err != nil {
@@ -226,6 +229,9 @@ func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
 func (d *Deployment) differs(ctx context.Context, current *helm.Release) (bool, error) {
 	writesSecrets := len(d.plan.NewPasswords) > 0 || len(d.plan.Uploads) > 0
 	if current == nil || current.Status != helm.Deployed || current.Manifest != d.plan.Manifest || writesSecrets {
+		return true, nil
+	}
+	if d.plan.ChangesEnvironment(d.Facts.Cluster.LastValues) {
 		return true, nil
 	}
 	missing, err := d.Cluster.Missing(ctx, d.Facts.Cluster.Installed)

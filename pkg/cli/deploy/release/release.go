@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
@@ -97,8 +96,7 @@ func (r *Release) objectsOf(revision *helm.Release) ([]*unstructured.Unstructure
 func (r *Release) requirePermissions(ctx context.Context, objects []*unstructured.Unstructured, written ...string) error {
 	written = append(written, "get,list,create,update,delete secrets", "get,create,update,patch leases.coordination.k8s.io", "list persistentvolumeclaims")
 	for _, o := range objects {
-		plural, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind()) // The cluster may not know Dapr's kinds yet.
-		written = append(written, "get,create,patch,delete "+plural.GroupResource().String())
+		written = append(written, "get,create,patch,delete "+r.resourceOf(o))
 	}
 	var permissions []kubernetes.Permission
 	for _, text := range written {

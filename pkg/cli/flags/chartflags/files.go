@@ -32,9 +32,10 @@ func ReadFiles(paths []string) (helm.Values, error) {
 	return all, nil
 }
 
-// ReadOverrides returns the values of the files of --values, and then of each --set, for a project's chart.
-func ReadOverrides(paths, set []string) (projectchart.Overrides, error) {
-	var all []projectchart.Document
+// ReadOverrides returns the values for a project's chart: those of the first documents, of the files of --values, and then
+// of each --set.
+func ReadOverrides(paths, set []string, first ...projectchart.Document) (projectchart.Overrides, error) {
+	all := first
 	for _, path := range paths {
 		documents, err := readDocuments(path)
 		if err != nil {

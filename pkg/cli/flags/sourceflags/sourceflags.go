@@ -41,9 +41,13 @@ func monitoredCluster(ctx context.Context, f *cmdutil.Factory, s source.Source, 
 		}
 	}
 	s.Examine = func(ctx context.Context) []doctor.Finding {
-		return (&doctor.Cluster{
+		findings := (&doctor.Cluster{
 			Client: client, ControlPlane: installer.New(client), Version: version.Version(), Now: f.Now, Namespace: s.Namespace, Token: s.Token,
 		}).Examine(ctx)
+		for i := range findings {
+			findings[i].Fix = f.Status.Rewritten(findings[i].Fix)
+		}
+		return findings
 	}
 	return s, nil
 }

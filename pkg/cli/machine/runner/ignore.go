@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 )
 
 // defaultIgnore matches files that are not source code: hidden files, and those that package managers and Python write.
@@ -98,8 +100,8 @@ func (all ignoreRules) ignores(root, name string, isDir bool) bool {
 	return false
 }
 
-// matches applies the patterns to one path, which is also given relative to base. If none matches, it ignores the run file, and the output of
-// build tools, because a command that builds the app would restart itself.
+// matches applies the patterns to one path, which is also given relative to base. If none matches, it ignores the run file, its environments, and the
+// output of build tools, because a command that builds the app would restart itself.
 func (all ignoreRules) matches(name, relative string, isDir bool) bool {
 	names := strings.Split(filepath.ToSlash(relative), "/")
 	for _, r := range slices.Backward(all.rules) {
@@ -107,7 +109,7 @@ func (all ignoreRules) matches(name, relative string, isDir bool) bool {
 			return !r.negated
 		}
 	}
-	if name == all.runFile {
+	if name == all.runFile || all.runFile != "" && environment.IsDir(all.runFile, name) {
 		return true
 	}
 	return isBuildOutput(name) && !all.runsFrom(name)

@@ -6,6 +6,11 @@ images: {}
 registry: ""
 # The names of the values from --values and --set. "dapr deploy" asks before it drops one of the last revision.
 overrides: []
+# The name of the environment, and of those values that are in its file. "dapr deploy" drops these without asking.
+environment: ""
+environmentValues: []
+# The environment's other objects of Kubernetes, each as a text that is no template.
+manifests: []
 # The CPU architecture of these images, such as amd64. Their pods run only on such nodes.
 architecture: ""
 # The names of the Secrets with which nodes pull images.
