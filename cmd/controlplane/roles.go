@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/injector"
 	"github.com/hyperdapr/dapr/pkg/controlplane/local"
+	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
 	"github.com/hyperdapr/dapr/pkg/controlplane/relay"
@@ -38,6 +39,7 @@ var roles = []struct {
 	{"scheduler", schedulerservice.Main},
 	{"local", local.Main},
 	{"relay", relay.Main},
+	{"traces", traces.Main},
 }
 
 // run starts the service that the name of the program or the first argument

@@ -272,7 +272,8 @@ func (s *shopStory) count(t *testing.T, c cluster) {
 func (s *shopStory) withHelm(t *testing.T, c cluster) {
 	values := filepath.Join(c.home, "values.yaml")
 	image := regexp.MustCompile(`shop: (\S+@sha256:\w+)`).FindStringSubmatch(s.helm(t, "get", "values", "shop"))
-	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, architecture: %s, imagePullSecrets: [dapr-registry]}", image[1],
+	runtimeImage := c.kubectl(t, "get", "deployment", "shop-traces", "-n", s.name, "-o", "jsonpath={.spec.template.spec.containers[0].image}")
+	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, runtimeImage: %q, architecture: %s, imagePullSecrets: [dapr-registry]}", image[1], runtimeImage,
 		c.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.architecture}")), 0o600))
 	secrets := c.kubectl(t, "get", "secret", "shop-files", "-n", s.name, "-o", "jsonpath={.metadata.resourceVersion}")
 	revisions := filepath.Join(c.home, "revisions.yaml")

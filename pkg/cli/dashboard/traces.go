@@ -283,7 +283,8 @@ func (r *request) noTraces(ctx context.Context, err error, q local.TraceQuery) e
 	case errors.Is(err, source.ErrNoZipkin):
 		return &notice{
 			Icon: "traces", Title: "This namespace sends no traces to a Zipkin in the cluster",
-			Text: "Run Zipkin behind a Service. In the Configuration of the apps, set spec.tracing.samplingRate, and spec.tracing.zipkin.endpointAddress " +
+			Text: "A project of \"dapr deploy\" has a trace store, unless it names another collector. For other apps, run Zipkin behind a Service. " +
+				"In the Configuration of the apps, set spec.tracing.samplingRate, and spec.tracing.zipkin.endpointAddress " +
 				"to an address such as http://zipkin.default:9411/api/v2/spans. This command lists the Configurations:",
 			Command: r.Command("configurations"),
 		}

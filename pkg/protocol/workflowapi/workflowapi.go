@@ -189,6 +189,8 @@ type Explanation struct {
 	// The CLI takes the remaining fields from the history. The sidecar gives only what that lacks: the StackTrace of a stall,
 	// and the FailedSteps that a stall holds back or that the sidecar has repeated.
 
+	// TraceID is "" unless the trace of the current execution was sampled.
+	TraceID string `json:"traceID,omitempty"`
 	// ErrorType and StackTrace belong to Failure, if the SDK has recorded them.
 	ErrorType  string `json:"errorType,omitempty"`
 	StackTrace string `json:"stackTrace,omitempty"`

@@ -31,7 +31,7 @@ type Place interface {
 	// AppsWithLogs returns the apps that have a log, which on this machine includes stopped ones.
 	AppsWithLogs(ctx context.Context) ([]string, error)
 
-	// Traces returns the spans of the newest traces. A cluster's come from its Zipkin.
+	// Traces returns the spans of the newest traces. A cluster's come from its project's trace store, or from its Zipkin.
 	Traces(ctx context.Context, q local.TraceQuery) ([][]zipkin.Span, error)
 	// Trace returns the spans of one trace, whose id must be hexadecimal.
 	Trace(ctx context.Context, id string) ([]zipkin.Span, error)

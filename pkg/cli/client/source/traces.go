@@ -7,18 +7,26 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
-// maxTraces is the limit for a response of Zipkin, in bytes.
-const maxTraces = 64 << 20
+const (
+	// maxTraces is the limit for a response of Zipkin, and maxRefusal for the text of its error, in bytes.
+	maxTraces, maxRefusal = 64 << 20, 1 << 10
+	// storeTimeout bounds a request to a project's trace store, with its port-forward.
+	storeTimeout = time.Minute
+)
 
 // ErrNoZipkin means that no Configuration of the namespace sends traces to a Service of the cluster in Zipkin's format.
 var ErrNoZipkin = errors.New("no Zipkin is configured")
@@ -38,7 +46,8 @@ func (c cluster) TracedApps(ctx context.Context) (ids []string, err error) {
 	return ids, err
 }
 
-// askZipkin goes through the API server's proxy for Services.
+// askZipkin asks the first Service that a Configuration names. Unless that is a project's trace store, it goes through the
+// API server's proxy for Services.
 func (c cluster) askZipkin(ctx context.Context, path string, query url.Values, result any) error {
 	configurations, err := c.Cluster.Resources(ctx, kubernetes.Configurations, c.Namespace)
 	if err != nil {
@@ -49,6 +58,9 @@ func (c cluster) askZipkin(ctx context.Context, path string, query url.Values, r
 		z, ok := zipkinAt(address, c.Namespace)
 		if !ok {
 			continue
+		}
+		if isStore, err := c.askStore(ctx, z, path+"?"+query.Encode(), result); isStore || err != nil {
+			return err
 		}
 		params := map[string]string{}
 		for name := range query {
@@ -65,6 +77,38 @@ func (c cluster) askZipkin(ctx context.Context, path string, query url.Values, r
 		return nil
 	}
 	return ErrNoZipkin
+}
+
+// askStore reads a path of the API through a port-forward, if the Service is that of a project's trace store.
+func (c cluster) askStore(ctx context.Context, z service, path string, result any) (isStore bool, err error) {
+	if z.namespace != c.Namespace {
+		return false, nil
+	}
+	store, err := c.Cluster.FindTraceStore(ctx, z.namespace, z.name)
+	if store.Pod == "" {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	forward := portforward.New(c.Cluster.Config(), z.namespace, store.Pod)
+	defer forward.Close()
+	if err := readStore(ctx, forward.To(store.Port), z.api+path, result); err != nil {
+		return true, fmt.Errorf("read the trace store %s: %w", z.name, err)
+	}
+	return true, nil
+}
+
+func readStore(ctx context.Context, dial func(context.Context) (net.Conn, error), path string, result any) error {
+	response, err := get(ctx, dial, path)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		why, _ := io.ReadAll(io.LimitReader(response.Body, maxRefusal)) // The request has failed anyway.
+		return errors.New(cmp.Or(strings.TrimSpace(string(why)), response.Status))
+	}
+	return json.NewDecoder(io.LimitReader(response.Body, maxTraces)).Decode(result)
 }
 
 // service is where Zipkin's API is in a cluster.

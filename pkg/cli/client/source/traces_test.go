@@ -1,7 +1,9 @@
 package source
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -46,6 +48,14 @@ func withZipkin(t *testing.T, addresses ...string) Source {
 	api.HandleFunc("/api/v1/namespaces/tracing/services/http:zipkin:80/proxy/api/v2/traces", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `[[{"name": "span of %s"}]]`, r.FormValue("serviceName"))
 	})
+	api.HandleFunc("/api/v1/namespaces/shop/pods", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		pod := ""
+		if r.FormValue("labelSelector") == kubernetes.TraceStoreLabel+"=shop-traces" {
+			pod = `{"metadata": {"name": "shop-traces-1"}, "status": {"phase": "Pending"}}`
+		}
+		fmt.Fprintf(w, `{"apiVersion": "v1", "kind": "PodList", "items": [%s]}`, pod)
+	})
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
 	config := &rest.Config{Host: server.URL}
@@ -66,4 +76,27 @@ func TestTracesOfAClusterComeFromItsZipkin(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoZipkin)
 	_, err = withZipkin(t, "http://gone:9411/api/v2/spans").Place().Trace(t.Context(), "ab")
 	require.ErrorContains(t, err, "the Service shop/gone, which the Configuration c0 names")
+}
+
+func TestATraceStoreThatIsDownSaysSo(t *testing.T) {
+	_, err := withZipkin(t, "http://shop-traces:9411/api/v2/spans").Place().TracedApps(t.Context())
+	require.ErrorContains(t, err, `its pod is Pending; "kubectl describe pod -n shop shop-traces-1" says why`)
+}
+
+func TestReadStore(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/api/v2/services" {
+			http.Error(w, "there is no trace with this id", http.StatusNotFound)
+			return
+		}
+		fmt.Fprint(w, `["cart"]`)
+	}))
+	defer server.Close()
+	dial := func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
+	}
+	var ids []string
+	require.NoError(t, readStore(t.Context(), dial, "/api/v2/services?", &ids))
+	require.Equal(t, []string{"cart"}, ids)
+	require.EqualError(t, readStore(t.Context(), dial, "/api/v2/trace/ab?", &ids), "there is no trace with this id")
 }

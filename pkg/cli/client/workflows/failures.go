@@ -18,7 +18,7 @@ const (
 	maxCauses = 5
 )
 
-// Explain is Waits with the failures in the instance's history, if that can be read. If a child in the same app has
+// Explain is Waits with the trace and the failures in the instance's history, if that can be read. If a child in the same app has
 // made the instance fail, it finds the cause in the child too.
 func (a *App) Explain(ctx context.Context, id string) (workflowapi.Explanation, error) {
 	e, err := a.Waits(ctx, id)
@@ -27,6 +27,7 @@ func (a *App) Explain(ctx context.Context, id string) (workflowapi.Explanation, 
 	}
 	// The waits say why a history cannot be read.
 	if course, err := a.Course(ctx, id); err == nil {
+		e.TraceID = course.TraceID
 		course.AddFailures(&e)
 	}
 	a.AddCauses(ctx, &e)

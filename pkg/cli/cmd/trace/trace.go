@@ -2,6 +2,7 @@
 package trace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
@@ -32,6 +33,8 @@ type traceOptions struct {
 	query  local.TraceQuery
 	follow bool
 	output string
+	// namespace is "" for that of the kubeconfig's context.
+	namespace string
 }
 
 // NewCmdTrace returns the command "dapr trace".
@@ -39,8 +42,8 @@ func NewCmdTrace(f *cmdutil.Factory) *cobra.Command {
 	opts := &traceOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "trace [ID]",
-		Short: "Show the traces of the apps on this machine",
-		Long: `Show the newest traces of the apps on this machine. A trace is what one request has
+		Short: "Show the traces of the apps",
+		Long: `Show the newest traces of the apps. A trace is what one request has
 caused: calls of other apps, state, events. With an ID, or a prefix of one, show the spans
 of that trace with their durations. A terminal shows the dashboard's titles, such as
 "Invoke orders /new". A pipe and JSON get the exported names, such as CallLocal/orders/new.
@@ -48,7 +51,11 @@ of that trace with their durations. A terminal shows the dashboard's titles, suc
 The sidecars of "dapr run" send traces as spec.tracing of their Configuration says. The
 Configuration that "dapr init" writes sends all traces to port 9411. If nothing listens
 there, "dapr run" collects them and keeps them for a day. An app can send its own spans to
-the same port, in the formats of Zipkin or OpenTelemetry.`,
+the same port, in the formats of Zipkin or OpenTelemetry.
+
+With --environment or --kubernetes, show the traces of a namespace in a cluster. They come
+from the trace store that "dapr deploy" runs beside a project, or from the Service of Zipkin
+that a Configuration names.`,
 		Example: `  # Show the newest traces
   dapr trace
 
@@ -57,19 +64,36 @@ the same port, in the formats of Zipkin or OpenTelemetry.`,
 
   # Show traces with errors or slow spans as they arrive
   dapr trace --errors --follow
-  dapr trace --slow 200ms --follow`,
+  dapr trace --slow 200ms --follow
+
+  # Show the failed requests of a deployed project
+  dapr trace -e production --errors`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opts.query.Limit < 0 || opts.query.Limit > maxLimit {
 				return cmdutil.FlagErrorf("--limit %d: use a number from 1 to %d, or 0 for all", opts.query.Limit, maxLimit)
 			}
-			if len(args) == 0 {
-				return listRun(cmd.Context(), opts)
+			if !opts.Kubernetes && cmdutil.Typed(cmd.Flag("namespace")) {
+				return cmdutil.FlagErrorf("--namespace needs --kubernetes: the traces of this machine are not divided by namespace")
 			}
-			if opts.id = args[0]; strings.Trim(strings.ToLower(opts.id), "0123456789abcdef") != "" || opts.id == "" {
-				return cmdutil.FlagErrorf("%q is not the ID of a trace: \"dapr trace\" lists them", opts.id)
+			run := listRun
+			if len(args) > 0 {
+				run = oneRun
+				opts.id = strings.ToLower(args[0])
+				if opts.id == "" || strings.Trim(opts.id, "0123456789abcdef") != "" {
+					return cmdutil.FlagErrorf("%q is not the ID of a trace: \"dapr trace\" lists them", args[0])
+				}
 			}
-			return oneRun(cmd.Context(), opts)
+			src, err := opts.source()
+			if err != nil {
+				return err
+			}
+			err = run(cmd.Context(), opts, src)
+			if errors.Is(err, source.ErrNoZipkin) {
+				return fmt.Errorf(`the namespace %s has no trace store, and sends no traces to a Zipkin in the cluster: give the apps' namespace with --namespace. `+
+					`"dapr deploy" adds a trace store, unless the project names another collector or turns tracing off`, src.Namespace)
+			}
+			return err
 		},
 	}
 	flags := cmd.Flags()
@@ -78,36 +102,45 @@ the same port, in the formats of Zipkin or OpenTelemetry.`,
 	flags.DurationVar(&opts.query.Longer, "slow", 0, "Show only traces with a span that took at least this time, such as 200ms")
 	flags.IntVarP(&opts.query.Limit, "limit", "n", 20, "Show at most this number of traces, or 0 for all, up to "+strconv.Itoa(maxLimit))
 	flags.BoolVarP(&opts.follow, "follow", "f", false, "Show new traces as they come")
+	cmdutil.KubernetesFlag(flags, f, "Show the traces of a namespace in the current Kubernetes cluster")
+	cmdutil.CommandLineOnly(flags, "kubernetes") // DAPR_KUBERNETES has never moved this command to a cluster.
+	flags.StringVar(&opts.namespace, "namespace", "", "With -k: namespace of the apps (default: that of the context)")
+	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")
 	_ = cmd.RegisterFlagCompletionFunc("app", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	return cmd
 }
 
-// maxLimit is how many traces the local service returns at most.
+// source returns this machine, or a namespace of the cluster.
+func (opts *traceOptions) source() (source.Source, error) {
+	src, err := opts.Source(cmp.Or(opts.namespace, "default"))
+	if src.InCluster() && opts.namespace == "" {
+		src.Namespace = src.Cluster.Namespace()
+	}
+	return src, err
+}
+
+// maxLimit is how many traces a trace store returns at most.
 const maxLimit = 1000
 
 // settled is the age at which a trace is shown by --follow. Its last spans have arrived then.
 const settled = 3 * time.Second
 
-func listRun(ctx context.Context, opts *traceOptions) error {
-	l, err := opts.Layout()
-	if err != nil {
-		return err
-	}
+func listRun(ctx context.Context, opts *traceOptions, src source.Source) error {
 	all := opts.query.Limit == 0
 	if all {
 		opts.query.Limit = maxLimit
 	}
-	traces, err := local.Traces(ctx, l, opts.Env, opts.query)
+	traces, err := newest(ctx, src, opts.query)
 	if all && len(traces) == maxLimit {
 		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "These are the newest %d traces; --app-id, --errors and --slow find older ones", maxLimit)
 	}
 	if errors.Is(err, local.ErrNoTraces) || err == nil && len(traces) == 0 {
-		opts.noTraces(l)
+		opts.noTraces(src)
 	} else if err != nil {
 		return err
 	}
-	opts.noteUntraced(ctx, l) // also beside the traces of other apps, or of earlier runs
+	opts.noteUntraced(ctx, src) // also beside the traces of other apps, or of earlier runs
 	if opts.output == "json" && !opts.follow {
 		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, traces)
 	}
@@ -126,7 +159,7 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 		case now := <-tick.C:
 			query := opts.query
 			query.Since, query.Limit = now.Add(-time.Minute), maxLimit
-			found, err := local.Traces(ctx, l, opts.Env, query)
+			found, err := newest(ctx, src, query)
 			if ctx.Err() != nil {
 				continue // the next round ends the command
 			}
@@ -153,14 +186,32 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 	}
 }
 
+// newest returns the traces of a query, each with at least one span.
+func newest(ctx context.Context, src source.Source, q local.TraceQuery) ([][]zipkin.Span, error) {
+	traces, err := src.Place().Traces(ctx, q)
+	for _, spans := range traces {
+		sortSpans(spans)
+	}
+	return slices.DeleteFunc(traces, func(spans []zipkin.Span) bool { return len(spans) == 0 }), err
+}
+
+// sortSpans puts spans into the order in which they began, because Zipkin returns them in any order.
+func sortSpans(spans []zipkin.Span) {
+	slices.SortStableFunc(spans, func(a, b zipkin.Span) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+}
+
 // tracedElsewhere is the advice for sidecars that "dapr run" has not started.
 const tracedElsewhere = "Sidecars in containers or on other machines send their traces to the collector in spec.tracing of their Configuration"
 
 // noTraces says where traces come from. The line is not a part of JSON output.
-func (opts *traceOptions) noTraces(l layout.Layout) {
+func (opts *traceOptions) noTraces(src source.Source) {
+	l := src.Layout
 	text := `No traces found. The apps of "dapr run" make them when they call each other, use state or publish events. ` +
 		`A Configuration of your own needs the spec.tracing of ` + l.Config()
 	switch {
+	case src.InCluster():
+		text = `No traces found in the namespace ` + src.Namespace + `. Spans arrive a few seconds after their request, if it is sampled: ` +
+			`the value traces.samplingRate of "dapr deploy" sets the share`
 	case opts.Env.Get(addressed.Variable) != "":
 		text = `No traces found on this machine. ` + tracedElsewhere
 	case !install.Initialised(l):
@@ -176,8 +227,11 @@ func (opts *traceOptions) noTraces(l layout.Layout) {
 }
 
 // noteUntraced names the running apps whose traces do not come to this machine.
-func (opts *traceOptions) noteUntraced(ctx context.Context, l layout.Layout) {
-	running, _ := sidecars.Finder{Layout: l}.List(ctx, "") // the traces do not depend on it
+func (opts *traceOptions) noteUntraced(ctx context.Context, src source.Source) {
+	if !src.OnMachine() {
+		return
+	}
+	running, _ := sidecars.Finder{Layout: src.Layout}.List(ctx, "") // the traces do not depend on it
 	running = slices.DeleteFunc(running, func(s sidecars.Sidecar) bool { return opts.query.AppID != "" && s.AppID != opts.query.AppID })
 	if why := running.Explain("", instances.DefaultTraces); why != "" {
 		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Info, why)
@@ -248,16 +302,16 @@ func duration(micros int64) string {
 	return fmt.Sprintf("%.3gs", d.Seconds())
 }
 
-func oneRun(ctx context.Context, opts *traceOptions) error {
-	l, err := opts.Layout()
+func oneRun(ctx context.Context, opts *traceOptions, src source.Source) error {
+	spans, err := src.Place().Trace(ctx, opts.id)
 	if err != nil {
+		opts.noteUntraced(ctx, src)
 		return err
 	}
-	spans, err := local.Trace(ctx, l, opts.Env, opts.id)
-	if err != nil {
-		opts.noteUntraced(ctx, l)
-		return err
+	if len(spans) == 0 {
+		return errors.New("there is no trace with this id")
 	}
+	sortSpans(spans)
 	if opts.output == "json" {
 		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, spans)
 	}

@@ -24,7 +24,8 @@ func newCmdExplain(opts *options) *cobra.Command {
 event, an activity, a child, or a worker with the right code. For an instance that has
 ended, show its output, or why it has failed and whether a retry would continue it. Show each
 activity or child whose last attempt has failed, with its error and stack trace, the earlier
-retries, and the events that no step has consumed. --output json has long values in full.`,
+retries, and the events that no step has consumed. If the instance is traced, show the ID
+for "dapr trace". --output json has long values in full.`,
 		Example: `  dapr workflow explain a1
   dapr workflow explain a1 --kubernetes --app-id shop --output json`,
 		Args: cmdutil.ArgsAsInUse(1, 1),
@@ -89,6 +90,7 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 	field("Custom status", cut(e.CustomStatus))
 	field("Created", opts.moment(e.Created))
 	field("Last change", opts.moment(e.Updated))
+	field("Trace", e.TraceID)
 	if e.Input != nil {
 		field("Input", cut(*e.Input))
 	}

@@ -26,6 +26,7 @@ var translatedValues = []string{
 	"APP.securityContext.runAsUser", "APP.securityContext.runAsGroup", "APP.securityContext.runAsNonRoot", "APP.securityContext.privileged",
 	"APP.securityContext.allowPrivilegeEscalation", "APP.securityContext.readOnlyRootFilesystem", "APP.securityContext.capabilities",
 	"APP.securityContext.seccompProfile.type",
+	"traces.collector", "traces.samplingRate",
 	"APP.replicas", "APP.env", "APP.annotations", "APP.image", "APP.imagePullPolicy", "APP.command", "APP.workingDir",
 	"APP.dockerfile", "APP.context", "APP.target", "APP.buildArgs", "APP.port", "APP.assignedPort", "APP.service",
 }

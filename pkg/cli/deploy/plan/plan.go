@@ -226,7 +226,8 @@ func (p *planner) checkRevision() {
 // Deployments returns those of the apps among the objects of a revision. Each has the name of its app.
 func Deployments(objects []*unstructured.Unstructured) []*unstructured.Unstructured {
 	return slices.DeleteFunc(slices.Clone(objects), func(o *unstructured.Unstructured) bool {
-		return o.GetKind() != "Deployment" || projectchart.ManifestFile(o) != ""
+		isOfApp := o.GetLabels()["app.kubernetes.io/component"] == "app" && projectchart.ManifestFile(o) == ""
+		return o.GetKind() != "Deployment" || !isOfApp
 	})
 }
 

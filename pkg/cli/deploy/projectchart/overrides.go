@@ -157,6 +157,7 @@ func Merge(generated Values, o Overrides) (Values, error) {
 		problems = append(problems, checkLimits("apps."+id, merged.App(id).Resources)...)
 	}
 	problems = slices.Concat(problems, checkLimits("postgres", merged.Postgres.Resources), checkLimits("redis", merged.Redis.Resources))
+	problems = append(problems, checkLimits("traces", merged.Traces.Resources)...)
 	if len(problems) > 0 {
 		return merged, &helm.ValuesError{Problems: problems}
 	}

@@ -32,6 +32,8 @@ type Values struct {
 	// Manifests has the JSON text of each of the environment's objects that is no resource of Dapr.
 	Manifests []string `json:"manifests,omitempty" generated:"put an object into the directory resources of an environment"`
 
+	Traces Traces `json:"traces,omitzero"`
+
 	// RuntimeImage contains /controlplane. It is "" if the cluster's control plane is too old to offer one.
 	RuntimeImage       string   `json:"runtimeImage,omitempty"`
 	RuntimePullSecrets []string `json:"runtimePullSecrets,omitempty" generated:"set imagePullSecrets"`
@@ -43,6 +45,16 @@ type Component struct {
 	Settings Texts `json:"settings,omitempty"`
 	// PodLocalData accepts that the component's data ends with each pod.
 	PodLocalData bool `json:"podLocalData,omitempty"`
+}
+
+// Traces says where the sidecars send their spans.
+type Traces struct {
+	// Collector is a URL or "none". Without it, a Configuration that names no collector gets the release's trace store.
+	Collector string `json:"collector,omitempty"`
+	// SamplingRate replaces that of each Configuration.
+	SamplingRate string `json:"samplingRate,omitempty"`
+	// Resources are those of the trace store.
+	Resources Object `json:"resources,omitempty"`
 }
 
 // Object is a resource, or a part of a pod, as a JSON tree. Unlike the types of Kubernetes, it keeps an empty list.

@@ -21,7 +21,7 @@ func (i Item) Command(src source.Source) string {
 		return source.KubectlCommand(src, i.exit.LogArguments()...)
 	case p.View == "app", p.View == "logs":
 		return command("logs", nil, "--app-id", q["id"])
-	case p.View == "traces": // a cluster keeps no traces
+	case p.View == "traces": // not every place keeps traces
 		return command("logs", nil, "--app-id", cmp.Or(i.Callee, q["app"]))
 	case p.View == "workflow":
 		return command("workflow explain", []string{q["id"]}, "--app-id", q["app"])

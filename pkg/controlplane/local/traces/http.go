@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -28,6 +29,9 @@ import (
 
 // maxBody is the size limit of a request with spans, in bytes, without compression.
 const maxBody = 16 << 20
+
+// receiveTimeout is how long a client may take to send a request.
+const receiveTimeout = time.Minute
 
 // API returns the part of Zipkin's API that reads traces. Unlike Zipkin, it keeps the case of names.
 func (s *Store) API() http.Handler { return s.api(func(result any) any { return result }) }
@@ -125,21 +129,8 @@ func number(r *http.Request, name string, otherwise int) int {
 func (s *Store) NewServer() *http.Server {
 	rpc := grpc.NewServer(grpc.MaxRecvMsgSize(maxBody))
 	collectorv1.RegisterTraceServiceServer(rpc, &exports{store: s})
-	mux := http.NewServeMux()
+	mux := s.receiver(http.Header{genai.LocalStoreHeader: {"true"}})
 	mux.Handle("/api/v2/", s.api(lowerNames))
-	mux.HandleFunc("POST /api/v2/spans", s.receive(func(body []byte, _ bool) (spans []zipkin.Span, err error) {
-		return spans, json.Unmarshal(body, &spans)
-	}))
-	mux.HandleFunc("POST /v1/traces", s.receive(func(body []byte, isJSON bool) ([]zipkin.Span, error) {
-		req := new(collectorv1.ExportTraceServiceRequest)
-		if isJSON {
-			err := protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, req)
-			// The IDs are hexadecimal digits, but protojson has read them as base64.
-			return fromOTLP(req, base64.StdEncoding.EncodeToString), err
-		}
-		err := proto.Unmarshal(body, req)
-		return fromOTLP(req, hex.EncodeToString), err
-	}))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "This port collects the traces of your apps. To list them, type: dapr trace\n"+
 			"Programs for Zipkin find them at /api/v2/traces\n") // an error means that the client has left
@@ -147,7 +138,7 @@ func (s *Store) NewServer() *http.Server {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
-	return &http.Server{Protocols: protocols, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 5 * time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return &http.Server{Protocols: protocols, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: receiveTimeout, IdleTimeout: 5 * time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case isWebsite(r):
 			http.Error(w, "websites cannot read or send traces", http.StatusForbidden)
@@ -157,6 +148,25 @@ func (s *Store) NewServer() *http.Server {
 			mux.ServeHTTP(w, r)
 		}
 	})}
+}
+
+// receiver returns the routes that take spans over HTTP. The response to accepted spans has the header.
+func (s *Store) receiver(header http.Header) *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /api/v2/spans", s.receive(header, func(body []byte, _ bool) (spans []zipkin.Span, err error) {
+		return spans, json.Unmarshal(body, &spans)
+	}))
+	mux.HandleFunc("POST /v1/traces", s.receive(header, func(body []byte, isJSON bool) ([]zipkin.Span, error) {
+		req := new(collectorv1.ExportTraceServiceRequest)
+		if isJSON {
+			err := protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, req)
+			// The IDs are hexadecimal digits, but protojson has read them as base64.
+			return fromOTLP(req, base64.StdEncoding.EncodeToString), err
+		}
+		err := proto.Unmarshal(body, req)
+		return fromOTLP(req, hex.EncodeToString), err
+	}))
+	return mux
 }
 
 // isWebsite reports whether a browser sent the request for a page, or for a website that has
@@ -171,7 +181,7 @@ func isWebsite(r *http.Request) bool {
 }
 
 // receive returns the handler for spans in one format.
-func (s *Store) receive(decode func(body []byte, isJSON bool) ([]zipkin.Span, error)) http.HandlerFunc {
+func (s *Store) receive(header http.Header, decode func(body []byte, isJSON bool) ([]zipkin.Span, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := read(w, r)
 		if err == nil {
@@ -186,7 +196,7 @@ func (s *Store) receive(decode func(body []byte, isJSON bool) ([]zipkin.Span, er
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusBadRequest)
 		default:
-			w.Header().Set(genai.LocalStoreHeader, "true")
+			maps.Copy(w.Header(), header)
 			w.WriteHeader(http.StatusAccepted)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package traces keeps the traces of the apps on a developer's machine. Apps and sidecars send
-// them in the formats of Zipkin and OpenTelemetry. Zipkin's API returns them.
+// Package traces keeps the traces of the apps on a developer's machine, or of a project in a cluster. Apps and sidecars
+// send them in the formats of Zipkin and OpenTelemetry. Zipkin's API returns them.
 package traces
 
 import (

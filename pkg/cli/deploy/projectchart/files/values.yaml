@@ -60,6 +60,15 @@ defaults:
 # Components, Configurations, Subscriptions and other resources, as whole objects.
 resources: []
 
+traces:
+  # The URL of your own collector, for OTLP over HTTP or for Zipkin's /api/v2/spans. "none" turns tracing off.
+  # Otherwise, the apps whose Configuration names no collector send their spans to the release's trace store.
+  collector: ""
+  # The share of the requests that are traced, from "0" to "1". The default is that of the Configuration, or else "0.1".
+  samplingRate: ""
+  # Those of the trace store.
+  resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {cpu: 500m, memory: 512Mi}}
+
 postgres:
   # The Components that use the server, without the settings of their connection.
   components: []

@@ -1,5 +1,7 @@
 {{- /* Sidecars reload a changed resource, but only the start of a new pod shows that it works. */}}
-{{- $checksum := include (print .Template.BasePath "/resources.yaml") . | sha256sum | trunc 12 }}
+{{- /* The address of the trace store comes and goes with runtimeImage, and needs no such proof. */}}
+{{- $withoutRuntime := set (omit . "Values") "Values" (omit .Values "runtimeImage") }}
+{{- $checksum := include (print .Template.BasePath "/resources.yaml") $withoutRuntime | sha256sum | trunc 12 }}
 {{- range $id, $_ := .Values.apps }}
 {{- $app := include "app" (dict "root" $ "id" $id) | fromJson }}
 {{- $labels := include "labels" (dict "root" $ "name" $id "component" "app") }}

@@ -36,6 +36,17 @@
 {{- range $found }}{{ $problems = append $problems (printf "apps.%s.%s" $id .) }}{{ end }}
 {{- end }}
 
+{{- $traces := .Values.traces }}
+{{- if not (regexMatch "^(none|https?://[^/ ]+(/[^ ]*)?)?$" $traces.collector) }}
+{{- $problems = append $problems "traces.collector: give a URL such as http://collector.monitoring:4318, or none" }}
+{{- end }}
+{{- if not (regexMatch `^(0(\.[0-9]+)?|1(\.0+)?)?$` $traces.samplingRate) }}
+{{- $problems = append $problems "traces.samplingRate: give a number from 0 to 1, such as 0.05" }}
+{{- end }}
+{{- if and (hasKey .Values.apps (printf "%s-traces" .Release.Name)) (include "hasTraceStore" .) }}
+{{- $problems = append $problems (printf "apps.%s-traces: the trace store has this name too; give the app another ID, or set traces.collector" .Release.Name) }}
+{{- end }}
+
 {{- $redis := .Values.redis }}
 {{- if and (or $redis.tls $redis.passwordSecret) (not $redis.host) }}
 {{- $problems = append $problems "redis.tls and redis.passwordSecret are for your own server; set redis.host too" }}
