@@ -67,6 +67,8 @@ type Cluster struct {
 	HasOldControlPlane bool
 	// NoVolumes says for a StorageClass why its claims get no volume. The default class is "".
 	NoVolumes map[string]string
+	// NoGrowth says for a bundled server why its claim cannot get the size of its Growth.
+	NoGrowth map[string]string
 	// Others has the cluster's other projects, if this one has never been deployed.
 	Others []Other
 
@@ -111,6 +113,8 @@ type Plan struct {
 	Uploads map[string]map[string][]byte
 	// Recreate names the bundled servers whose StatefulSet and claim must be deleted first. They have never had a volume.
 	Recreate []string
+	// Grow has the claims that must be enlarged first.
+	Grow []Growth
 	// SchedulerClass is the StorageClass for a new control plane, or "".
 	SchedulerClass string
 }
@@ -177,6 +181,7 @@ func (p *planner) chooseValues() (err error) {
 		p.checkForgottenValues()
 		p.planSecrets()
 		p.planLosses()
+		p.keepClaimTemplates()
 		p.planReplicas()
 		p.changeApps(p.planSidecarSecrets)
 	}
@@ -218,6 +223,7 @@ func (p *planner) checkRevision() {
 	p.checkManifests()
 	if p.Cluster != nil {
 		p.checkVolumes()
+		p.planGrowth()
 		p.checkScheduler()
 		p.checkRuntime()
 	}

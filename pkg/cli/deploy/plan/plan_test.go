@@ -96,6 +96,7 @@ func (v version) after(t *testing.T, last *plan.Plan) plan.Facts {
 		claim := corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "volume"}}
 		claim.Name = plan.ClaimName("shop", server)
 		claim.UID = "first"
+		claim.Spec.Resources.Requests = storage(map[string]string{"postgres": "8Gi", "redis": "2Gi"}[server])
 		facts.Cluster.Claims = append(facts.Cluster.Claims, claim)
 		facts.Last.Volumes[claim.Name] = "first"
 	}
@@ -167,8 +168,12 @@ func TestASecondDeployment(t *testing.T) {
 		"a volume is deleted": {
 			change: func(f *plan.Facts) { f.Cluster.Claims = f.Cluster.Claims[1:] }, refusal: "the volume data-shop-postgres-0, with the data of postgres, has been deleted", waiver: leave,
 		},
-		"a volume is replaced":   {change: func(f *plan.Facts) { f.Cluster.Claims[1].UID = "second" }, refusal: "the volume data-shop-redis-0", waiver: leave},
-		"a volume would grow":    {now: version{set: "postgres.size=20Gi"}, refusal: "keep postgres.size at 8Gi"},
+		"a volume is replaced": {change: func(f *plan.Facts) { f.Cluster.Claims[1].UID = "second" }, refusal: "the volume data-shop-redis-0", waiver: leave},
+		"a volume cannot grow": {
+			now: version{set: "postgres.size=20Gi"}, change: func(f *plan.Facts) { f.Cluster.NoGrowth = map[string]string{"postgres": "no resize"} },
+			refusal: "keep postgres.size at 8Gi",
+		},
+		"another StorageClass":   {now: version{set: "postgres.storageClass=fast"}, refusal: `keep postgres.storageClass at ""`},
 		"the passwords are gone": {change: func(f *plan.Facts) { clear(f.Cluster.Secrets) }, refusal: "passwords is gone"},
 		"the scheduler is gone":  {change: func(f *plan.Facts) { f.Cluster.LacksScheduler = true }, refusal: "need the scheduler, which the control plane lacks"},
 		"a value changes":        {before: version{set: "defaults.replicas=2"}, now: version{set: "defaults.replicas=3"}},

@@ -28,12 +28,15 @@ func ClaimName(release, server string) string { return "data-" + ServerName(rele
 
 // claimOf returns the claim of a bundled server, or nil.
 func (p *planner) claimOf(server string) *corev1.PersistentVolumeClaim {
-	name := ClaimName(p.Project.Name, server)
-	i := slices.IndexFunc(p.Cluster.Claims, func(c corev1.PersistentVolumeClaim) bool { return c.Name == name })
+	return findClaim(p.Cluster.Claims, ClaimName(p.Project.Name, server))
+}
+
+func findClaim(claims []corev1.PersistentVolumeClaim, name string) *corev1.PersistentVolumeClaim {
+	i := slices.IndexFunc(claims, func(c corev1.PersistentVolumeClaim) bool { return c.Name == name })
 	if i < 0 {
 		return nil
 	}
-	return &p.Cluster.Claims[i]
+	return &claims[i]
 }
 
 // hasVolume reports whether a bundled server may have stored anything.
@@ -77,7 +80,7 @@ func (p *planner) planLosses() {
 	})
 }
 
-// checkVolumes refuses a server that would get no volume, or that would keep another one than its values say.
+// checkVolumes refuses a server that would get no volume, or that would keep one of another StorageClass than its values say.
 func (p *planner) checkVolumes() {
 	for _, server := range bundledServers {
 		wanted := claimTemplate(p.Objects, ServerName(p.Project.Name, server))
@@ -89,8 +92,7 @@ func (p *planner) checkVolumes() {
 		differs := old != nil && (classOf(old) != class || !old.Resources.Requests.Storage().Equal(*wanted.Resources.Requests.Storage()))
 		switch hasVolume := p.hasVolume(server); {
 		case hasVolume && differs:
-			p.refuse("the volume of %s cannot change: keep %[1]s.size at %s and %[1]s.storageClass at %[3]q. If its StorageClass allows it, "+
-				"enlarge the claim %s itself", server, old.Resources.Requests.Storage(), classOf(old), ClaimName(p.Project.Name, server))
+			p.refuse("the StorageClass of a volume cannot change: keep %s.storageClass at %q, or %s", server, classOf(old), toNewVolumes)
 		case hasVolume:
 		case p.Cluster.NoVolumes[class] != "":
 			p.refuse("%s needs a volume, and %s: choose a StorageClass with --set %[1]s.storageClass=NAME", server, p.Cluster.NoVolumes[class])

@@ -135,6 +135,9 @@ type Server struct {
 	Size         string   `json:"size,omitempty"`
 	StorageClass string   `json:"storageClass,omitempty"`
 	Resources    Object   `json:"resources,omitempty"`
+
+	// InitialSize is the size in the StatefulSet's template, if the volume has grown since.
+	InitialSize string `json:"initialSize,omitempty" generated:"set size"`
 }
 
 // ComponentNames returns the names of the components that use the server.

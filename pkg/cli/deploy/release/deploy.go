@@ -209,6 +209,9 @@ func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
 			return err
 		}
 	}
+	if err := d.growVolumes(ctx); err != nil {
+		return err
+	}
 	if err := d.addPasswords(ctx); err != nil {
 		return err
 	}
@@ -232,6 +235,9 @@ func (d *Deployment) differs(ctx context.Context, current *helm.Release) (bool, 
 		return true, nil
 	}
 	if d.plan.ChangesEnvironment(d.Facts.Cluster.LastValues) {
+		return true, nil
+	}
+	if len(d.plan.Grow) > 0 { // The revision records the size, although its objects may be the same.
 		return true, nil
 	}
 	missing, err := d.Cluster.Missing(ctx, d.Facts.Cluster.Installed)

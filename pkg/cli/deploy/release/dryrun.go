@@ -43,6 +43,9 @@ func (d *Deployment) DryRun(ctx context.Context) (changed bool, err error) {
 	for _, server := range d.plan.Recreate {
 		d.UI.Info("It would replace the claim of %s, which has never had a volume", server)
 	}
+	for _, g := range d.plan.Grow {
+		d.UI.Info("It would enlarge the volume of %s from %s to %s", g.Server, &g.From, &g.To)
+	}
 	if changed, err = d.differs(ctx, current); !changed {
 		return false, err
 	}

@@ -69,6 +69,9 @@ func (d *Deployment) readRelease(ctx context.Context, l *lock, current *helm.Rel
 	if c.Claims, err = d.claims(ctx); err != nil {
 		return err
 	}
+	if err := d.readGrowth(ctx); err != nil {
+		return err
+	}
 	if err := d.readSecrets(ctx); err != nil {
 		return err
 	}

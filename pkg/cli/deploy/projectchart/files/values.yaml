@@ -82,6 +82,8 @@ postgres:
   image: docker.io/library/postgres:17-alpine
   user: 70
   size: 8Gi
+  # The size in the StatefulSet's template, which cannot change. With Helm, keep the first size here, and enlarge the claim yourself.
+  initialSize: ""
   storageClass: ""
   resources: {requests: {cpu: 100m, memory: 256Mi}}
 
@@ -97,6 +99,7 @@ redis:
   image: docker.io/library/redis:7-alpine
   user: 999
   size: 2Gi
+  initialSize: ""
   # Above this much data, such as 1gb, Redis refuses writes. The default is a quarter of the size.
   maxMemory: ""
   storageClass: ""

@@ -114,7 +114,7 @@ spec:
       {{- with .server.storageClass }}
       storageClassName: {{ toJson . }}
       {{- end }}
-      resources: {requests: {storage: {{ toJson .server.size }}}}
+      resources: {requests: {storage: {{ .server.initialSize | default .server.size | toJson }}}}
 {{- end }}
 
 {{- define "pullSecrets" -}}
