@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -36,43 +37,69 @@ func (c *Client) FollowSidecars(ctx context.Context, namespace, id string, out i
 		return err
 	}
 	lines := &prefixer{out: out}
+	runsOf := func(pod *corev1.Pod) []containerRun {
+		container, running := sidecarID(pod)
+		if container == "" {
+			return nil
+		}
+		return []containerRun{{app: App{Namespace: namespace, Pod: pod.Name}, id: container, isRunning: running}}
+	}
+	selector := metav1.ListOptions{LabelSelector: inject.LabelAppID + "=" + id}
+	return c.follow(ctx, namespace, selector, tail, runsOf, func(ctx context.Context, run containerRun, o LogOptions) error {
+		err := c.SidecarLogs(ctx, run.app, lines.of(run.app.Pod), o)
+		if err != nil && ctx.Err() == nil {
+			fmt.Fprintln(lines.of(run.app.Pod), err)
+		}
+		return err
+	})
+}
+
+// containerRun is one start of a container, which has a log and an id of its own.
+type containerRun struct {
+	app           App
+	container, id string
+	// isPrevious means that the kubelet has the log as that of the previous run.
+	isRunning, isPrevious bool
+}
+
+// follow calls read in a goroutine for each run of the selected pods, until ctx ends, and again if the log of a running
+// container was cut off. tail applies to the runs that exist at first.
+func (c *Client) follow(ctx context.Context, namespace string, selector metav1.ListOptions, tail int,
+	runsOf func(*corev1.Pod) []containerRun, read func(context.Context, containerRun, LogOptions) error,
+) error {
 	group, ctx := panics.WithContext(ctx)
 	defer group.Wait() //nolint:errcheck // none fails
 	var ends sync.Map  // time.Time by container id; zero while the log is read
 	for first := true; ; first = false {
-		pods, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: inject.LabelAppID + "=" + id})
+		pods, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, selector)
+		if err != nil && first {
+			return fmt.Errorf("list pods: %w", err)
+		}
+		var runs []containerRun
 		for i := range pods.Items {
-			pod := &pods.Items[i]
-			container, running := sidecarID(pod)
-			if container == "" {
-				continue
-			}
+			runs = append(runs, runsOf(&pods.Items[i])...)
+		}
+		for _, run := range runs {
 			o := LogOptions{Follow: true, Tail: -1}
 			if first {
 				o.Tail = tail
 			}
-			if end, followed := ends.Load(container); followed {
+			if end, followed := ends.Load(run.id); followed {
 				o.Since = end.(time.Time)
-				if o.Since.IsZero() || !running || time.Since(o.Since) < reconnectAfter {
+				if o.Since.IsZero() || !run.isRunning || time.Since(o.Since) < reconnectAfter {
 					continue
 				}
 			}
-			ends.Store(container, time.Time{})
+			ends.Store(run.id, time.Time{})
 			group.Go(func() error {
-				err := c.SidecarLogs(ctx, App{Namespace: namespace, Pod: pod.Name}, lines.of(pod.Name), o)
-				if err != nil && ctx.Err() == nil {
-					fmt.Fprintln(lines.of(pod.Name), err)
-				}
+				err := read(ctx, run, o)
 				end := time.Now()
 				if errors.Is(err, syscall.ETIMEDOUT) { // nothing has arrived since the silence began
 					end = end.Add(-deadpeer.Limit)
 				}
-				ends.Store(container, end)
+				ends.Store(run.id, end)
 				return nil
 			})
-		}
-		if err != nil && first {
-			return fmt.Errorf("list pods: %w", err)
 		}
 		if !backoff.Sleep(ctx, followInterval) {
 			return nil
@@ -99,16 +126,21 @@ type prefixer struct {
 	out io.Writer
 }
 
-// lineWriter is the log of one pod.
-type lineWriter struct {
-	*prefixer
-	pod string
+// of returns the writer for the log of one pod.
+func (p *prefixer) of(pod string) io.Writer {
+	return lineFunc(func(line []byte) error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		_, err := fmt.Fprintf(p.out, "%s: %s\n", pod, bytes.TrimSuffix(line, []byte("\n")))
+		return err
+	})
 }
 
-func (p *prefixer) of(pod string) io.Writer { return lineWriter{p, pod} }
+// lineFunc is a writer that takes a log line by line.
+type lineFunc func(line []byte) error
 
 // ReadFrom implements io.ReaderFrom, which io.Copy uses.
-func (w lineWriter) ReadFrom(r io.Reader) (int64, error) {
+func (w lineFunc) ReadFrom(r io.Reader) (int64, error) {
 	var n int64
 	lines := bufio.NewReaderSize(r, 64<<10) // longer lines are split
 	for {
@@ -129,14 +161,8 @@ func (w lineWriter) ReadFrom(r io.Reader) (int64, error) {
 }
 
 // Write implements io.Writer for a single line.
-func (w lineWriter) Write(line []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	end := "\n"
-	if len(line) > 0 && line[len(line)-1] == '\n' {
-		end = ""
-	}
-	if _, err := fmt.Fprintf(w.out, "%s: %s%s", w.pod, line, end); err != nil {
+func (w lineFunc) Write(line []byte) (int, error) {
+	if err := w(line); err != nil {
 		return 0, err
 	}
 	return len(line), nil

@@ -18,6 +18,10 @@ type LogOptions struct {
 	Tail int
 	// Since leaves out older lines. It is rounded to seconds.
 	Since time.Time
+	// Previous reads the run before the container's last restart.
+	Previous bool
+	// Timestamps puts the time and a space before each line.
+	Timestamps bool
 }
 
 // SidecarLogs copies the log of an app's sidecar to out.
@@ -27,7 +31,7 @@ func (c *Client) SidecarLogs(ctx context.Context, app App, out io.Writer, o LogO
 
 // Logs copies the log of a container in an app's pod to out.
 func (c *Client) Logs(ctx context.Context, app App, container string, out io.Writer, o LogOptions) error {
-	options := &corev1.PodLogOptions{Container: container, Follow: o.Follow}
+	options := &corev1.PodLogOptions{Container: container, Follow: o.Follow, Previous: o.Previous, Timestamps: o.Timestamps}
 	if o.Tail >= 0 {
 		tail := int64(o.Tail)
 		options.TailLines = &tail

@@ -21,6 +21,17 @@ func clusterRun(ctx context.Context, opts *logsOptions) error {
 			})
 		}
 	}
+	found, err := cluster.FindAppLogs(ctx, opts.namespace, opts.logs.AppID)
+	if err != nil {
+		return err
+	}
+	if opts.showsPods(found) {
+		if err := opts.showPods(ctx, found); err != nil {
+			return err
+		}
+		opts.WarnOfExpiry(ctx, opts.output, cluster)
+		return nil
+	}
 	if opts.logs.Follow && opts.pod == "" {
 		return opts.followSidecars(ctx, cluster, opts.logs.AppID, opts.IOStreams.Out)
 	}

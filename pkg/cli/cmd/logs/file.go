@@ -70,6 +70,13 @@ func clusterFileRun(ctx context.Context, opts *logsOptions, ids []string) error 
 	if err != nil {
 		return err
 	}
+	found, err := cluster.FindAppLogs(ctx, opts.namespace, ids...)
+	if err != nil {
+		return err
+	}
+	if opts.showsPods(found) {
+		return opts.showPods(ctx, found)
+	}
 	var pods []kubernetes.App
 	for _, id := range ids {
 		pod, err := cluster.FindApp(ctx, opts.namespace, id, "")

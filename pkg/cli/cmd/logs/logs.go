@@ -24,7 +24,8 @@ type logsOptions struct {
 	pod    string
 	output string
 	// source is "app", "sidecar" or allSources.
-	source string
+	source        string
+	sourceIsGiven bool
 	// json is nil unless output is "json".
 	json *jsonLog
 }
@@ -52,9 +53,14 @@ last 10 to 20 MiB are kept. Each run removes older logs, so that a directory kee
 logs of the last 100 finished runs, and at most 200 MiB of them. In the names of an
 isolated project's logs, a dot and its namespace follow the APP-ID.
 
-With --kubernetes, show the log of the app's sidecar in a cluster. With
---follow too, show the logs of all sidecars of the app, also after they restart. In
-place of an app, you can name a service that "dapr status -k" lists.
+With --environment or --kubernetes, show the lines of all pods of an app or a migration that
+"dapr deploy" has deployed, in the order of their times. Each begins with its pod. They
+include the run of each container before its last restart, which shows why it has crashed.
+--follow includes new pods, and goes on until Ctrl-C is pressed.
+
+For other apps in a cluster, that needs --source all or --source app. Otherwise, show the
+log of one sidecar, or with --follow, of all sidecars of the app. In place of an app, you
+can name a service that "dapr status -k" lists.
 
 --output json prints one object for each line. It has the fields app and message and, if
 they are known, source (app, sidecar or service), pod, time, level (debug, info, warn or
@@ -74,6 +80,9 @@ error), traceID, and the other fields of a structured line.`,
   # Follow all apps of the file dapr.yaml in this directory
   dapr logs --follow .
 
+  # Show the last lines of all replicas of a deployed app
+  dapr logs -e production billing --tail 100
+
   # Show the log of a sidecar in the current Kubernetes cluster
   dapr logs --kubernetes nodeapp --namespace shop
 
@@ -86,14 +95,15 @@ error), traceID, and the other fields of a structured line.`,
 			if opts.output == "json" {
 				opts.json = &jsonLog{out: f.IOStreams.Out}
 			}
-			if opts.Kubernetes && opts.source == "app" {
-				return cmdutil.FlagErrorf(`--kubernetes shows only the logs of sidecars: use "kubectl logs" for those of the app`)
-			}
+			opts.sourceIsGiven = cmd.Flags().Changed("source")
 			if opts.logs.AppID != "" {
 				args = append(args, opts.logs.AppID)
 			}
 			if opts.runFile != "" && len(args) > 0 {
 				return cmdutil.FlagErrorf("--run-file shows all apps in the file: leave out %s", args[0])
+			}
+			if f.Environment != nil && len(args) == 0 { // Its project may be above the working directory.
+				opts.runFile = cmp.Or(opts.runFile, f.Environment.RunFile)
 			}
 			if opts.runFile = cmp.Or(opts.runFile, opts.runFileIn(args)); opts.runFile != "" {
 				if opts.pod != "" {
@@ -117,9 +127,9 @@ error), traceID, and the other fields of a structured line.`,
 	cmdutil.EnumVar(cmd, &opts.source, "source", "", allSources, "Show only the lines of this program; --tail counts those of both", allSources, "app", "sidecar")
 	cmdutil.CommandLineOnly(flags, "source")
 	flags.IntVar(&opts.logs.Tail, "tail", -1, "Number of lines to show from the end of the log; -1 shows all")
-	cmdutil.KubernetesFlag(flags, f, "Show the log of a sidecar in the current Kubernetes cluster")
+	cmdutil.KubernetesFlag(flags, f, "Show the logs in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app: in a cluster, or that of a project")
-	flags.StringVarP(&opts.pod, "pod-name", "p", "", "With -k: pod of the app (default: the first, or all with --follow)")
+	flags.StringVarP(&opts.pod, "pod-name", "p", "", "With -k: pod of the app (default: all, or the first for the log of one sidecar)")
 	cmdutil.TypedOutputFlag(cmd, &opts.output, "json")
 	cmdutil.ClusterFlags(cmd, f)
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag

@@ -19,6 +19,34 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
+func TestLogsOfAnAppInACluster(t *testing.T) {
+	var pods []runtime.Object
+	for _, id := range []string{"cart", "mail"} {
+		running := appPod("default", id+"-1", "--app-id", id)
+		for i := range running.Status.ContainerStatuses {
+			status := &running.Status.ContainerStatuses[i]
+			status.ContainerID = id + status.Name
+		}
+		if id == "cart" {
+			running.Labels = map[string]string{"deploy.dapr.io/project": "shop"}
+		}
+		pods = append(pods, running)
+	}
+	p := withPods(t, nil)
+	p.cluster = fakeCluster(pods, nil)
+	for command, want := range map[string]string{
+		"cart":                      "cart-1: == APP == fake logs\ncart-1: == DAPR == fake logs\n",
+		"cart --source sidecar":     "cart-1: == DAPR == fake logs\n",
+		"cart --source app -o json": `{"app":"cart","source":"app","pod":"cart-1","message":"fake logs"}` + "\n",
+		"mail --source app":         "mail-1: == APP == fake logs\n",
+	} {
+		out, errOut, _ := p.run(append([]string{"logs", "-k"}, strings.Fields(command)...)...)
+		assert.Equal(t, want, out, "%s: %s", command, errOut)
+	}
+	_, errOut, _ := p.run("logs", "-k", "cart", "-p", "other")
+	assert.Contains(t, errOut, `has no pod "other" in the namespace default; it has cart-1`)
+}
+
 func TestLogsOfARunFileInACluster(t *testing.T) {
 	var pods []runtime.Object
 	for _, id := range []string{"cart", "mail", "other"} {

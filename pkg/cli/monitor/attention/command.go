@@ -17,7 +17,7 @@ func (i Item) Command(src source.Source) string {
 	switch {
 	case i.NoSuchApp:
 		return source.PlainCommand(src, "list")
-	case i.exit.Container != "": // "dapr logs -k" shows only the sidecar's log
+	case i.exit.Container != "": // It may be any container of the pod.
 		return source.KubectlCommand(src, i.exit.LogArguments()...)
 	case p.View == "app", p.View == "logs":
 		return command("logs", nil, "--app-id", q["id"])
