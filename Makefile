@@ -159,7 +159,7 @@ test-walkthrough: build ## run the walkthrough and the upgrade from the previous
 CLUSTERS   ?= 2
 FIRST_HALF := ^Test(AirGapped|BrokenReplica|HighAvailability|Migration|Operations|Actors|MovingState|Testcontainers|Deploy)$$
 test-kubernetes: build ## run all tests that need a cluster, in two clusters (root)
-	@.ci/deps cluster apps previous-all docker
+	@.ci/deps cluster apps previous-all docker year
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
 
 test-first-cluster:

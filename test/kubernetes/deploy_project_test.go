@@ -3,14 +3,12 @@
 package kubernetes
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -91,6 +89,12 @@ func (p *project) order(t testing.TB, id string, total int) string {
 	return p.invoke(t, "orders", "-m", "orders", "-d", fmt.Sprintf(`{"id": %q, "item": "hat", "total": %d}`, id, total))
 }
 
+// serviceOf returns the URL at which the first node reaches an app's Service.
+func (p *project) serviceOf(t testing.TB, app string) string {
+	t.Helper()
+	return "http://" + p.kubectl(t, "get", "service", app, "-n", p.name, "-o", "jsonpath={.spec.clusterIP}")
+}
+
 // awaitGet waits until a route of an app responds with a text.
 func (p *project) awaitGet(t testing.TB, app, route, want string) {
 	t.Helper()
@@ -130,36 +134,4 @@ func (c cluster) forwardSidecar(t testing.TB, namespace, app string) (port strin
 	t.Cleanup(func() { _ = cmd.Wait() })
 	eventually.NoError(t, time.Minute, func() error { return screen.says("-> 3500") })
 	return regexp.MustCompile(`:(\d+) ->`).FindStringSubmatch(screen.text())[1]
-}
-
-// customers place orders at the Service of the app orders, and repeat none.
-type customers struct {
-	stop func()
-	// placed and failures are valid after stop has returned.
-	placed, failures []string
-}
-
-func (p *project) startCustomers(ctx context.Context, t testing.TB) *customers {
-	t.Helper()
-	url := "http://" + p.kubectl(t, "get", "service", "orders", "-n", p.name, "-o", "jsonpath={.spec.clusterIP}") + "/orders"
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	all := &customers{stop: func() {
-		cancel()
-		running.Wait()
-	}}
-	running.Go(func() {
-		for n := 0; ctx.Err() == nil; n++ {
-			id := fmt.Sprint("steady-", n)
-			out, err := exec.Command(filepath.Join(p.dir, "in-node"), "curl", "--silent", "--show-error", "--fail-with-body", "--max-time", "60", "--noproxy", "*",
-				"--json", `{"id": "`+id+`", "item": "hat", "total": 20}`, url).CombinedOutput()
-			if err != nil {
-				all.failures = append(all.failures, fmt.Sprintf("%s %s: %s", time.Now().Format(time.TimeOnly), id, out))
-			} else {
-				all.placed = append(all.placed, id)
-			}
-			time.Sleep(300 * time.Millisecond)
-		}
-	})
-	return all
 }

@@ -44,7 +44,9 @@ func TestDeploy(t *testing.T) {
 	c.runSteps(t, []step{
 		{name: "it checks before it changes anything", do: s.refusals},
 		{name: "the first deployment installs the control plane", do: s.first},
-		{name: "customers begin to order", do: func(t *testing.T, _ cluster) { s.customers = s.startCustomers(ctx, t) }},
+		{name: "customers begin to order", do: func(t *testing.T, _ cluster) {
+			s.customers = s.startCustomers(ctx, "steady", s.serviceOf(t, "orders")+"/orders")
+		}},
 		{name: "a repetition changes nothing", do: s.repetition, optional: true},
 		{name: "a good change is checked and deployed", do: s.goodChange},
 		{name: "a breaking change is refused", do: s.breakingChange},
@@ -242,7 +244,7 @@ func (s *shopStory) access(t *testing.T, c cluster) {
 	require.NoError(t, err, out)
 	require.Equal(t, "403", out)
 
-	service := "http://" + c.kubectl(t, "get", "service", "orders", "-n", s.name, "-o", "jsonpath={.spec.clusterIP}")
+	service := s.serviceOf(t, "orders")
 	out, err = c.run(t, filepath.Join(c.dir, "in-node"), slices.Concat([]string{"curl"}, status, []string{service + "/orders/piano-1/approve"})...)
 	require.NoError(t, err, out)
 	require.Equal(t, "401", out)
