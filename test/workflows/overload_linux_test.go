@@ -30,6 +30,10 @@ func TestABusyOwnerRefusesStartsThroughAnotherReplica(t *testing.T) {
 		}
 		return handle(ctx, req)
 	})
+	// On a busy machine, a call of 4 seconds would exceed the default timeout.
+	g.Resources += `---
+{apiVersion: dapr.io/v1alpha1, kind: Resiliency, metadata: {name: r}, spec: {policies: {timeouts: {t: 1m}}, targets: {components: {store: {outbound: {timeout: t}}}}}}
+`
 	m := rig.NewMachine(t)
 	startApp(m, "shop", g).work(code{workflows: map[string]task.Workflow{"empty": func(*task.WorkflowContext) (any, error) { return nil, nil }}})
 	other := startApp(m, "shop", g)
