@@ -195,7 +195,7 @@ func (s *shopStory) noRollback(t *testing.T, c cluster) {
 	s.order(t, "gift-1", 777)
 	c.dapr(t, "state", "set", "-k", "-n", s.name, "-a", "billing", "crash", "1")
 	require.Error(t, wait())
-	require.Regexp(t, `(?s)no paper.*Instances: gift-1.*was not rolled back.*helm rollback shop 6 -n shop`, screen.text())
+	require.Regexp(t, `(?s)no paper.*Instances: gift-1.*was not rolled back.*dapr rollback -n shop --skip-check`, screen.text())
 
 	undo()
 	c.dapr(t, s.args()...)
@@ -277,7 +277,7 @@ func (s *shopStory) withHelm(t *testing.T, c cluster) {
 	runtimeImage := c.kubectl(t, "get", "deployment", "shop-traces", "-n", s.name, "-o", "jsonpath={.spec.template.spec.containers[0].image}")
 	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, runtimeImage: %q, architecture: %s, imagePullSecrets: [dapr-registry]}", image[1], runtimeImage,
 		c.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.architecture}")), 0o600))
-	secrets := c.kubectl(t, "get", "secret", "shop-files", "-n", s.name, "-o", "jsonpath={.metadata.resourceVersion}")
+	secrets := regexp.MustCompile(`envRevision: "?(\w+)`).FindStringSubmatch(s.helm(t, "get", "values", "shop"))[1] // Both apps can read all secrets.
 	revisions := filepath.Join(c.home, "revisions.yaml")
 	require.NoError(t, os.WriteFile(revisions, fmt.Appendf(nil, "apps: {billing: {envRevision: %q}, orders: {envRevision: %[1]q}}", secrets), 0o600))
 	c.dapr(t, s.args("--export", "chart")...)

@@ -37,6 +37,15 @@ func (c Client) Push(ctx context.Context, ref name.Tag, index v1.ImageIndex) err
 	return c.explain(ref, err)
 }
 
+// Copy copies an image or an index into another repository, where it has the same digest.
+func (c Client) Copy(ctx context.Context, from name.Reference, to name.Tag) error {
+	found, err := c.Get(ctx, from)
+	if err != nil {
+		return fmt.Errorf("read the image %s: %w", from, err)
+	}
+	return c.explain(to, remote.Push(to, found, c.options(ctx, to, c.logins())...))
+}
+
 // CheckPush returns the error that a push to the repository would get. It uploads nothing.
 func (c Client) CheckPush(ref name.Tag) error {
 	return c.explain(ref, remote.CheckPushPermission(ref, c.logins(), c.transport(ref.RegistryStr())))

@@ -19,10 +19,13 @@ import (
 // far larger than the file.
 const maxNames = 32 << 20
 
+// DefaultSeparator joins the keys of nested values, unless the store has another.
+const DefaultSeparator = ":"
+
 // Settings says which file holds the secrets, and how its nested values become secrets.
 type Settings struct {
 	SecretsFile string
-	// NestedSeparator joins the keys of nested values. The default is ":".
+	// NestedSeparator joins the keys of nested values. The default is DefaultSeparator.
 	NestedSeparator string
 	// MultiValued makes each object at the top one secret with several keys.
 	MultiValued bool
@@ -38,11 +41,16 @@ func Read(s Settings) (map[string]map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	return Parse(text, s)
+}
+
+// Parse is Read for the text of a file. SecretsFile only names it in errors.
+func Parse(text []byte, s Settings) (map[string]map[string]string, error) {
 	top, err := parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s is no JSON object: %w", s.SecretsFile, err)
 	}
-	f := flattener{separator: cmp.Or(s.NestedSeparator, ":")}
+	f := flattener{separator: cmp.Or(s.NestedSeparator, DefaultSeparator)}
 	secrets := make(map[string]map[string]string)
 	if s.MultiValued {
 		for name, value := range top {

@@ -5,6 +5,7 @@ package helm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,6 +70,9 @@ type Runner interface {
 	// Abandon marks the newest revision as failed. An interrupted operation leaves it
 	// pending, which blocks all others.
 	Abandon(ctx context.Context, name string) error
+	// Amend replaces the Values and the AppVersion of the newest revision, and creates none. The values must render the
+	// same objects.
+	Amend(ctx context.Context, r Request) error
 }
 
 // Request describes an installation or upgrade.
@@ -80,6 +84,8 @@ type Request struct {
 	Values Values
 	// Timeout bounds each operation on the cluster.
 	Timeout time.Duration
+	// AppVersion and Description are the columns of "helm history". The defaults are the chart's version, and Helm's text.
+	AppVersion, Description string
 }
 
 // Status is the state of a revision.
@@ -107,6 +113,8 @@ type Release struct {
 	// Manifest holds all objects of the release as YAML.
 	Manifest string
 	Notes    string
+	// Description says what has made the revision, or why it has failed.
+	Description string
 }
 
 // Warnings returns the warnings of the chart: the lines of the notes that start with
@@ -146,6 +154,7 @@ func newRelease(found release.Releaser) (*Release, error) {
 		return made, nil
 	}
 	made.Updated, made.Notes = r.Info.LastDeployed, r.Info.Notes
+	made.Description = r.Info.Description
 	switch {
 	case r.Info.Status.IsPending(), r.Info.Status == common.StatusUninstalling:
 		made.Status = Pending
@@ -222,7 +231,9 @@ func (c *Client) Install(ctx context.Context, r Request) (*Release, error) {
 	if err != nil {
 		return nil, err
 	}
+	chart.Metadata.AppVersion = cmp.Or(r.AppVersion, chart.Metadata.AppVersion)
 	install := action.NewInstall(c.config)
+	install.Description = r.Description
 	install.ReleaseName, install.Namespace = r.Name, c.namespace
 	install.Timeout = r.Timeout
 	install.ServerSideApply = serverApplies
@@ -251,7 +262,9 @@ func (c *Client) upgrade(ctx context.Context, r Request, plan bool) (*Release, e
 	if err != nil {
 		return nil, err
 	}
+	chart.Metadata.AppVersion = cmp.Or(r.AppVersion, chart.Metadata.AppVersion)
 	upgrade := action.NewUpgrade(c.config)
+	upgrade.Description = r.Description
 	upgrade.Namespace = c.namespace
 	upgrade.Timeout = r.Timeout
 	upgrade.ServerSideApply = serverAppliesLater
@@ -334,6 +347,24 @@ func (c *Client) Abandon(_ context.Context, name string) error {
 	last.SetStatus(common.StatusFailed, "abandoned")
 	if err := c.config.Releases.Update(last); err != nil {
 		return fmt.Errorf("mark the release as failed: %w", err)
+	}
+	return nil
+}
+
+// Amend implements Runner.
+func (c *Client) Amend(_ context.Context, r Request) error {
+	newest, err := c.config.Releases.Last(r.Name)
+	if err != nil {
+		return noRelease(err)
+	}
+	last, err := stored(newest)
+	if err != nil {
+		return err
+	}
+	last.Config = r.Values.copy()
+	last.Chart.Metadata.AppVersion = cmp.Or(r.AppVersion, last.Chart.Metadata.AppVersion)
+	if err := c.config.Releases.Update(last); err != nil {
+		return fmt.Errorf("update the record of the release: %w", err)
 	}
 	return nil
 }

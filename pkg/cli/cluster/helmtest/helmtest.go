@@ -69,6 +69,7 @@ func (r *Runner) render(ctx context.Context, request helm.Request) (*helm.Releas
 	made.Revision = len(r.Releases) + 1
 	made.Updated = r.Now()
 	made.Values = request.Values.Clone()
+	made.Description = request.Description
 	return made, nil
 }
 
@@ -138,6 +139,16 @@ func (r *Runner) Abandon(ctx context.Context, name string) error {
 	last, err := r.Status(ctx, name)
 	if err == nil {
 		last.Status = helm.Failed
+	}
+	return err
+}
+
+// Amend implements helm.Runner.
+func (r *Runner) Amend(ctx context.Context, request helm.Request) error {
+	r.Calls = append(r.Calls, "Amend")
+	last, err := r.Status(ctx, request.Name)
+	if err == nil {
+		last.Values = request.Values.Clone()
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/podcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/release"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -30,7 +31,9 @@ type options struct {
 
 	storeLogins, dryRun bool
 	exportDir, format   string
-	// onlyChecks is set for "dapr lint", which neither prints warnings here nor installs the runtime.
+	// output is the format of the commands that have --output.
+	output string
+	// onlyChecks is set for "dapr lint" and "dapr secrets", which neither print warnings here nor install the runtime.
 	onlyChecks bool
 }
 
@@ -51,7 +54,8 @@ and refuses code that would break them. --yes waives none of these safeguards.
 
 If a new pod crashes, fails its health check, or lacks an activity or a component, the
 command rolls back, unless the old code would break the workflows that have started
-meanwhile. After an interruption, run it again. "dapr undeploy" removes the release.
+meanwhile. After an interruption, run it again. "dapr rollback" returns to the release
+before, and "dapr undeploy" removes the release.
 
 With -e, it deploys to an environment, such as staging. The first such deployment writes the
 cluster, the namespace and the registry into environments/NAME/environment.yaml, which also
@@ -79,37 +83,56 @@ engine.`,
 			if err := opts.followEnvironment(cmd); err != nil {
 				return err
 			}
-			// Kubernetes' library would log an error for each response that the end of a wait interrupts.
-			return opts.run(logr.NewContext(cmd.Context(), logr.Discard()))
+			return opts.run(withoutLibraryLog(cmd))
 		},
 	}
 	opts.define(cmd)
-	cmdutil.NewClusterFlag(cmd)
+	opts.defineDeployment(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&opts.builder.Registry, "image-registry", "", "Registry with path that gets the images (default: that of the environment, or of the last deployment)")
-	flags.BoolVar(&opts.builder.Insecure, "insecure", false, "Connect to the registry without TLS")
 	cmdutil.EnumVar(cmd, &opts.builder.Engine, "container-runtime", "", "", "Program that builds the images (default: the first that responds)", appimage.Engines()...)
-	flags.StringArrayVar(&opts.files, "values", nil, "YAML file with values for the project's chart (repeatable)")
-	flags.StringArrayVar(&opts.set, "set", nil, "Value for the project's chart, as name=value (repeatable)")
-	flags.BoolVar(&opts.flags.ResetValues, "reset-values", false, "Let the values that only the last deployment was given return to their defaults")
 	flags.BoolVar(&opts.flags.UploadSecrets, "upload-secrets", false, "Add the files of local secret stores and the variables of envFile to the cluster, or to a Compose export")
 	flags.BoolVar(&opts.flags.OverwriteSecrets, "overwrite-secrets", false, "With --upload-secrets: also replace the secrets that have another value there")
-	flags.BoolVar(&opts.storeLogins, "store-login", true, "Offer to store your login to a private registry in the cluster, for the nodes")
-	flags.BoolVar(&opts.flags.LeaveData, "leave-data", false, "Go on although state, workflows, jobs or waiting events would be out of reach")
-	flags.BoolVar(&opts.flags.NoStart, "no-start", false, "Leave the apps stopped, as for an import of their state")
-	flags.BoolVar(&opts.waivers.SkipCheck, "skip-check", false, "Do not replay the unfinished workflows before an upgrade")
-	flags.BoolVar(&opts.waivers.AllowUnchecked, "allow-unchecked", false, "Go on if a check cannot run")
-	flags.BoolVar(&opts.waivers.AllowMissing, "allow-missing", false, "Accept new pods that lack a workflow, an activity, a worker or a component")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Build the images, and only show what would change")
 	flags.StringVar(&opts.exportDir, "export", "", "Write the project to this directory, instead of deploying it")
 	cmdutil.EnumVar(cmd, &opts.format, "format", "", "helm", "With --export: what to write", "helm", "compose")
-	for _, name := range []string{
-		"values", "set", "reset-values", "upload-secrets", "overwrite-secrets", "leave-data", "no-start",
-		"skip-check", "allow-unchecked", "allow-missing", "dry-run", "export", "format",
-	} {
+	for _, name := range []string{"upload-secrets", "overwrite-secrets", "dry-run", "export", "format"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	return cmd
+}
+
+// defineDeployment defines the flags that "dapr deploy" and "dapr promote" share.
+func (opts *options) defineDeployment(cmd *cobra.Command) {
+	cmdutil.NewClusterFlag(cmd)
+	opts.defineWaivers(cmd)
+	opts.defineLeaveData(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&opts.builder.Registry, "image-registry", "", "Registry with path that gets the images (default: that of the environment, or of the last deployment)")
+	flags.BoolVar(&opts.builder.Insecure, "insecure", false, "Connect to the registry without TLS")
+	flags.StringArrayVar(&opts.files, "values", nil, "YAML file with values for the project's chart (repeatable)")
+	flags.StringArrayVar(&opts.set, "set", nil, "Value for the project's chart, as name=value (repeatable)")
+	flags.BoolVar(&opts.flags.ResetValues, "reset-values", false, "Let the values that only the last deployment was given return to their defaults")
+	flags.BoolVar(&opts.storeLogins, "store-login", true, "Offer to store your login to a private registry in the cluster, for the nodes")
+	flags.BoolVar(&opts.flags.NoStart, "no-start", false, "Leave the apps stopped, as for an import of their state")
+	for _, name := range []string{"values", "set", "reset-values", "no-start"} {
+		cmdutil.CommandLineOnly(flags, name)
+	}
+}
+
+// defineWaivers defines the flags of each command that replaces pods.
+func (opts *options) defineWaivers(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVar(&opts.waivers.SkipCheck, "skip-check", false, "Do not replay the unfinished workflows before an upgrade")
+	flags.BoolVar(&opts.waivers.AllowUnchecked, "allow-unchecked", false, "Go on if a check cannot run")
+	flags.BoolVar(&opts.waivers.AllowMissing, "allow-missing", false, "Accept new pods that lack a workflow, an activity, a worker or a component")
+	for _, name := range []string{"skip-check", "allow-unchecked", "allow-missing"} {
+		cmdutil.CommandLineOnly(flags, name)
+	}
+}
+
+func (opts *options) defineLeaveData(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&opts.flags.LeaveData, "leave-data", false, "Go on although state, workflows, jobs or waiting events would be out of reach")
+	cmdutil.CommandLineOnly(cmd.Flags(), "leave-data")
 }
 
 func (opts *options) check(cmd *cobra.Command) (err error) {
@@ -149,25 +172,13 @@ func (opts *options) run(ctx context.Context) error {
 	if err := opts.writeEdits(facts.Project); err != nil {
 		return err
 	}
-	r, err := opts.open(ctx, facts.Project.Name, "Deploying")
+	d, err := opts.deploymentOf(ctx, in, facts, "Deploying")
 	if err != nil {
 		return err
 	}
-	if !opts.dryRun { // If this deployment fails, "dapr logs" and "dapr secrets" need the environment already.
-		if err := opts.SaveEnvironment(); err != nil {
-			return err
-		}
-	}
-	if mtls, err := r.Cluster.MTLS(ctx); err == nil && !mtls.Enabled { // It is on unless the user can see that it is off.
-		in.WithoutMTLS = true
-		facts = opts.factsOf(in)
-	}
-	opts.builder.Env = opts.Env
-	d := &release.Deployment{
-		Release: r, Project: facts.Project, RunFile: in.file.Path, Facts: facts, Waivers: opts.waivers, Out: opts.IOStreams.Out,
-		Builder: &opts.builder, Runtime: image.Runtime{Factory: opts.Factory}, StoreLogins: opts.storeLogins,
-		Checker: podcheck.Checker{Factory: opts.Factory, Cluster: r.Cluster, Namespace: r.Namespace, Timeout: r.Timeout},
-	}
+	r := d.Release
+	d.Facts.Provenance.Action = projectchart.Deploy
+	d.Facts.Provenance.Commit, d.Facts.Provenance.Dirty = commitOf(in.file, opts.Env)
 	if opts.dryRun {
 		return opts.showChanges(ctx, d)
 	}
@@ -185,6 +196,45 @@ func (opts *options) run(ctx context.Context) error {
 	}
 	opts.printCommands(facts.Project, r)
 	return nil
+}
+
+// deploymentOf connects to the cluster, and returns the deployment of the working tree. action begins its first message.
+func (opts *options) deploymentOf(ctx context.Context, in inputs, facts plan.Facts, action string) (*release.Deployment, error) {
+	r, err := opts.open(ctx, facts.Project.Name, action)
+	if err != nil {
+		return nil, err
+	}
+	if !opts.dryRun { // If this deployment fails, "dapr logs" and "dapr secrets" need the environment already.
+		if err := opts.SaveEnvironment(); err != nil {
+			return nil, err
+		}
+	}
+	if mtls, err := r.Cluster.MTLS(ctx); err == nil && !mtls.Enabled { // It is on unless the user can see that it is off.
+		in.WithoutMTLS = true
+		facts = opts.factsOf(in)
+	}
+	d := opts.deployment(r, facts)
+	d.RunFile = in.file.Path
+	return d, nil
+}
+
+// deployment returns one that follows the flags. The findings of a check stay out of the output for a program.
+func (opts *options) deployment(r *release.Release, facts plan.Facts) *release.Deployment {
+	opts.builder.Env = opts.Env
+	out := opts.IOStreams.Out
+	if cmdutil.IsData(opts.output) {
+		out = opts.IOStreams.ErrOut
+	}
+	return &release.Deployment{
+		Release: r, Project: facts.Project, Facts: facts, Waivers: opts.waivers, Out: out,
+		Builder: &opts.builder, Runtime: image.Runtime{Factory: opts.Factory}, StoreLogins: opts.storeLogins,
+		Checker: podcheck.Checker{Factory: opts.Factory, Cluster: r.Cluster, Namespace: r.Namespace, Timeout: r.Timeout},
+	}
+}
+
+// withoutLibraryLog silences Kubernetes' library, which would log an error for each response that the end of a wait interrupts.
+func withoutLibraryLog(cmd *cobra.Command) context.Context {
+	return logr.NewContext(cmd.Context(), logr.Discard())
 }
 
 func (opts *options) showChanges(ctx context.Context, d *release.Deployment) error {

@@ -20,6 +20,8 @@ type inputs struct {
 	file      *runfile.File
 	overrides projectchart.Overrides
 	namespace string
+	// promotion is nil unless the images are those of another environment.
+	promotion *plan.Promotion
 }
 
 func (opts *options) readInputs(ctx context.Context) (in inputs, err error) {
@@ -82,8 +84,9 @@ func (opts *options) defaultResources(ctx context.Context) (string, error) {
 
 // factsOf returns the facts that a deployment and an export share.
 func (opts *options) factsOf(in inputs) plan.Facts {
-	facts := plan.Facts{Overrides: in.overrides, Flags: opts.flags, Namespace: in.namespace}
+	facts := plan.Facts{Overrides: in.overrides, Flags: opts.flags, Namespace: in.namespace, Promotion: in.promotion}
 	facts.Project, facts.Obstacles = mapping.Of(in.file, in.Options)
+	facts.Provenance.Files = facts.Project.Checksums(in.file)
 	var err error
 	if facts.LocalSecrets, err = facts.Project.ReadSecretFiles(); err != nil && opts.flags.UploadSecrets {
 		facts.Obstacles = append(facts.Obstacles, err)

@@ -1,4 +1,5 @@
-// Package deploy implements "dapr deploy" and "dapr undeploy".
+// Package deploy implements the commands that change a deployed project: "dapr deploy", "dapr promote", "dapr rollback",
+// "dapr secrets" and "dapr undeploy".
 package deploy
 
 import (
@@ -11,12 +12,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/release"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
-// target has the flags of both commands, which choose a project and its place.
+// target has the flags of all these commands, which choose a project and its place.
 type target struct {
 	*cmdutil.Factory
 
@@ -54,15 +56,32 @@ func (t *target) readRunFile() (*runfile.File, error) {
 	return t.RunFile(path).Read(nil)
 }
 
-// open connects to the cluster, and says what happens where.
-func (t *target) open(ctx context.Context, name, action string) (*release.Release, error) {
+// projectName reads only that from the run file, because a mistake in its apps must not keep anybody from what is deployed.
+func (t *target) projectName() (string, error) {
+	file, err := t.readRunFile()
+	if file == nil {
+		return "", err
+	}
+	return mapping.Name(file)
+}
+
+// connect returns the release of a project in the chosen cluster.
+func (t *target) connect(name string) (*release.Release, error) {
 	cluster, err := t.Cluster()
 	if err != nil {
 		return nil, err
 	}
-	r := &release.Release{Cluster: cluster, Name: name, Namespace: cmp.Or(t.namespace, name), UI: ui{t.Status, t}, Timeout: time.Duration(t.timeout) * time.Second}
-	t.Status.Info("%s %s in the namespace %s of %s", action, name, r.Namespace, cluster)
-	_, err = cluster.ServerVersion(ctx)
+	return &release.Release{Cluster: cluster, Name: name, Namespace: cmp.Or(t.namespace, name), UI: ui{t.Status, t}, Timeout: time.Duration(t.timeout) * time.Second}, nil
+}
+
+// open is connect that says what happens where, and checks that the cluster responds.
+func (t *target) open(ctx context.Context, name, action string) (*release.Release, error) {
+	r, err := t.connect(name)
+	if err != nil {
+		return nil, err
+	}
+	t.Status.Info("%s %s in the namespace %s of %s", action, name, r.Namespace, r.Cluster)
+	_, err = r.Cluster.ServerVersion(ctx)
 	return r, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 )
 
 // NewCmdUndeploy returns the command "dapr undeploy".
@@ -34,11 +33,7 @@ servers, the namespace or the control plane.`,
 }
 
 func (t *target) undeploy(ctx context.Context, deleteData bool) error {
-	file, err := t.readRunFile()
-	if file == nil { // A mistake in its apps must not keep a project in the cluster.
-		return err
-	}
-	name, err := mapping.Name(file)
+	name, err := t.projectName()
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -44,6 +45,7 @@ func addEnvironmentFlag(cmd *cobra.Command, f *cmdutil.Factory) {
 	}
 	flags.StringP(cmdutil.EnvironmentFlag, shorthand, "", usage)
 	cmdutil.CommandLineOnly(flags, cmdutil.EnvironmentFlag) // A forgotten variable must not lead to production.
+	cmd.Flag(cmdutil.EnvironmentFlag).Hidden = isPromote(cmd)
 	complete := func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		path, err := f.RunFile(runFileOf(cmd, args)).AbsolutePath()
 		if err != nil {
@@ -106,6 +108,9 @@ func followEnvironment(cmd *cobra.Command, args []string, f *cmdutil.Factory) er
 		return &cmdutil.ExitError{Code: exitFailure, Err: err}
 	}
 	if err := e.CheckKnown(); err != nil && !meansNewEnvironment(cmd, e) {
+		if isPromote(cmd) {
+			return cmdutil.FlagErrorf("%w. So would this command with --context", err)
+		}
 		return cmdutil.FlagErrorf("%w", err)
 	}
 	if err := takeNamespace(cmd, e); err != nil {
@@ -139,10 +144,19 @@ func checkBesideEnvironment(cmd *cobra.Command) error {
 
 // meansNewEnvironment reports whether an unknown name is to become an environment, and is no typo of an existing one.
 func meansNewEnvironment(cmd *cobra.Command, e *environment.Environment) bool {
-	if cmd.Name() != "deploy" || isTyped(cmd, "export") {
-		return false
+	deploys := cmd.Name() == "deploy" && !isTyped(cmd, "export") || isPromote(cmd)
+	if !deploys {
+		return setsFirstSecret(cmd)
 	}
 	return isTyped(cmd, "context") || isTyped(cmd, "image-registry") || len(environment.Names(e.RunFile)) == 0
+}
+
+// isPromote reports whether the command is the one whose second argument stands for -e.
+func isPromote(cmd *cobra.Command) bool { return slices.Equal(wordsOf(cmd), []string{"promote"}) }
+
+// setsFirstSecret reports whether a secret may give an environment its cluster, because an app may need it to start.
+func setsFirstSecret(cmd *cobra.Command) bool {
+	return slices.Equal(wordsOf(cmd), []string{"secrets", "set"}) && isTyped(cmd, "context")
 }
 
 // takeNamespace sets --namespace, if that is the one of the apps.
@@ -161,7 +175,7 @@ func takeNamespace(cmd *cobra.Command, e *environment.Environment) error {
 // clusterOf returns Factory.Cluster for an environment. It connects on first use, because some commands need no cluster.
 func clusterOf(cmd *cobra.Command, f *cmdutil.Factory, e *environment.Environment) func() (*kubernetes.Client, error) {
 	connect := e.Connect
-	canBind := cmd.Flag(cmdutil.NewClusterFlagName) != nil
+	canBind := cmd.Flag(cmdutil.NewClusterFlagName) != nil || setsFirstSecret(cmd)
 	if isOn(cmd, cmdutil.NewClusterFlagName) || canBind && !e.HasCluster() {
 		connect = e.Bind
 	}

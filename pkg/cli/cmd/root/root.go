@@ -139,6 +139,9 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	addGroup(cmd, "Test and find problems", testCmd, lint.NewCmdLint(f), doctor.NewCmdDoctor(f))
 	addGroup(cmd, "Deploy to Kubernetes",
 		deploy.NewCmdDeploy(f),
+		deploy.NewCmdPromote(f),
+		deploy.NewCmdRollback(f),
+		deploy.NewCmdSecrets(f),
 		deploy.NewCmdUndeploy(f),
 		annotate.NewCmdAnnotate(f),
 		inject.NewCmdInject(f),

@@ -15,6 +15,12 @@ func resolveTarget(cmd *cobra.Command, args []string, f *cmdutil.Factory) error 
 	f.OpenEnvironment = func(ctx context.Context, name string) (*environment.Environment, error) {
 		return openEnvironment(ctx, cmd, args, f, name)
 	}
+	if isPromote(cmd) {
+		if isTyped(cmd, cmdutil.EnvironmentFlag) {
+			return cmdutil.FlagErrorf("the arguments name both environments: leave out --environment")
+		}
+		cmdutil.SetAsTyped(cmd, cmdutil.EnvironmentFlag, args[1])
+	}
 	if isTyped(cmd, cmdutil.EnvironmentFlag) {
 		return followEnvironment(cmd, args, f)
 	}

@@ -34,7 +34,7 @@ func NewCmdStatus(f *cmdutil.Factory) *cobra.Command {
 	opts := &statusOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the state of the runtime on this machine or in a cluster",
+		Short: "Show the state of the runtime on this machine or in a cluster, or of an environment",
 		Long: `Show the version and directory of the runtime on this machine, the size of the default
 state store, the running apps and the services that they share.
 
@@ -42,12 +42,18 @@ With --kubernetes, show the services of the control plane in a cluster, and why 
 are not ready. If you may not see the control plane, show the sidecars of your
 namespace, and their connections to placement and the scheduler.
 
+With --environment, show the project there: each app's health, image, commit and host
+names, the earlier releases, the use of the volumes, and the last backup.
+
 The command fails if the runtime is not installed.`,
 		Example: `  dapr status
   dapr status --output json
 
   # Show the control plane in the current Kubernetes cluster
-  dapr status --kubernetes`,
+  dapr status --kubernetes
+
+  # Show the project in one of its environments
+  dapr status -e production`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return statusRun(cmd.Context(), opts)
@@ -75,6 +81,9 @@ type runtimeStatus struct {
 }
 
 func statusRun(ctx context.Context, opts *statusOptions) error {
+	if opts.Environment != nil {
+		return environmentRun(ctx, opts)
+	}
 	if opts.Kubernetes {
 		return clusterRun(ctx, opts)
 	}

@@ -24,6 +24,11 @@ func (i identity) isSame(other identity) bool {
 // HasCluster reports whether the environment has been given a cluster.
 func (e *Environment) HasCluster() bool { return e.identity.address != "" }
 
+// SharesCluster reports whether another environment is in the same cluster.
+func (e *Environment) SharesCluster(other *Environment) bool {
+	return e.identity.isSame(other.identity)
+}
+
 // Connect sets Cluster to a client of the environment's cluster. Without a context in the options, it takes one that has
 // the cluster's address. It contacts no other context's cluster, and fails if the one that responds is not the right one.
 func (e *Environment) Connect(ctx context.Context, o kubernetes.Options) error {

@@ -39,6 +39,12 @@ type Facts struct {
 	Last Data
 	// Check returns the obstacles that an export's format has with a rendered revision. It may be nil.
 	Check func(*Plan) []error
+	// Provenance says where the revision comes from. The plan completes it.
+	Provenance projectchart.Provenance
+	// Promotion is nil unless the images are those of another environment.
+	Promotion *Promotion
+	// ChangedSecrets has the whole new data of the Secrets that "dapr secrets" changes, by name.
+	ChangedSecrets map[string]map[string][]byte
 	// Cluster is nil for an export.
 	Cluster *Cluster
 }
@@ -175,10 +181,12 @@ func (p *planner) chooseValues() (err error) {
 	} else if err != nil {
 		return err
 	}
+	p.takePromotedImages()
 	p.keepPrefixes()
 	if p.Cluster != nil {
 		p.checkEnvironment()
 		p.checkForgottenValues()
+		p.planProvenance()
 		p.planSecrets()
 		p.planLosses()
 		p.keepClaimTemplates()

@@ -279,9 +279,10 @@ func TestASidecarGetsAVariableFromTheSecretThatHasIt(t *testing.T) {
 func TestChangedSecretsRestartTheApps(t *testing.T) {
 	for _, name := range []string{"shop-env-orders", "shop-files"} {
 		facts := version{}.facts(t)
-		facts.Cluster.Secrets[name] = plan.Secret{Version: "7"}
+		facts.Cluster.Secrets["shop-passwords"] = plan.Secret{Data: map[string][]byte{"postgres": []byte("p")}}
+		facts.Cluster.Secrets[name] = plan.Secret{Data: map[string][]byte{"secrets.json": []byte(`{"key": 7}`)}}
 		before := mustPlan(t, facts)
-		facts.Cluster.Secrets[name] = plan.Secret{Version: "8"}
+		facts.Cluster.Secrets[name] = plan.Secret{Data: map[string][]byte{"secrets.json": []byte(`{"key": 8}`)}}
 		require.NotEqual(t, before.Manifest, mustPlan(t, facts).Manifest, name)
 	}
 }

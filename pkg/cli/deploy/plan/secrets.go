@@ -19,19 +19,31 @@ import (
 // Secret is one of the Secrets beside a release.
 type Secret struct {
 	Data map[string][]byte
-	// Version is its resourceVersion.
-	Version string
 }
 
 // planSecrets decides which Secrets are written, and refuses a release that would lack one.
 func (p *planner) planSecrets() {
 	p.Uploads = make(map[string]map[string][]byte)
 	p.planPasswords()
+	for name, data := range p.ChangedSecrets {
+		if !maps.EqualFunc(data, p.Cluster.Secrets[name].Data, bytes.Equal) {
+			p.Uploads[name] = maps.Clone(data)
+		}
+	}
+	if p.Values.Environment != "" {
+		p.nameMissingSecrets()
+	} else {
+		p.planLocalSecrets()
+	}
+	p.planRevisionsOfSecrets()
+}
+
+// planLocalSecrets uploads this machine's secrets, or says that the cluster lacks them.
+func (p *planner) planLocalSecrets() {
 	p.planFiles()
 	for _, appID := range slices.Sorted(maps.Keys(p.Project.SecretEnv)) {
 		p.planVariables(appID)
 	}
-	p.changeApps(func(appID string, app *projectchart.App) { app.EnvRevision = p.versionOfSecrets(appID) })
 }
 
 // planPasswords refuses to make a new password for a server that runs, because it takes its password only at its start.
@@ -103,9 +115,7 @@ func (p *planner) planVariables(appID string) {
 func (p *planner) secretWith(appID, variable string) string {
 	own := *cmp.Or(p.Values.App(appID).EnvSecret, new(""))
 	for _, name := range []string{own, projectchart.EnvSecret(p.Project.Name, appID)} {
-		_, isStored := p.Cluster.Secrets[name].Data[variable]
-		_, isUploaded := p.Uploads[name][variable]
-		if isStored || isUploaded {
+		if _, exists := p.secretData(name)[variable]; exists {
 			return name
 		}
 	}
@@ -123,7 +133,9 @@ func (p *planner) planSidecarSecrets(appID string, app *projectchart.App) {
 		// Another deployment follows --no-start, whereas an app without replicas can be scaled up at any time.
 		if !p.NoStart && slices.Contains(p.Project.SidecarNeeds[appID], variable) {
 			fix := "put it into the Secret " + app.SidecarSecrets[variable]
-			if _, isInFile := p.Project.SecretEnv[appID][variable]; isInFile {
+			if _, isInFile := p.Project.SecretEnv[appID][variable]; p.Values.Environment != "" {
+				fix = "set it with " + p.setCommand(variable, "", appID)
+			} else if isInFile {
 				fix = "add --upload-secrets, or " + fix
 			}
 			p.refuse("the sidecar of %s reads the variable %s, which the cluster lacks: %s", appID, variable, fix)
@@ -151,20 +163,6 @@ func (p *planner) upload(name, key string, value []byte) {
 		maps.Copy(p.Uploads[name], stored)
 	}
 	p.Uploads[name][key] = value
-}
-
-// versionOfSecrets changes with an app's variables and secrets, which it may read only at its start. A checksum of them
-// would reveal weak passwords.
-func (p *planner) versionOfSecrets(appID string) string {
-	var versions []string
-	for _, name := range []string{projectchart.EnvSecret(p.Project.Name, appID), projectchart.FilesSecret(p.Project.Name)} {
-		if p.Uploads[name] != nil {
-			versions = append(versions, "uploaded") // The plan after the upload has the version.
-		} else if secret, exists := p.Cluster.Secrets[name]; exists {
-			versions = append(versions, secret.Version)
-		}
-	}
-	return strings.Join(versions, "-")
 }
 
 // MergeSecrets adds the JSON file of a local secret store to a stored one, which may be empty, and deletes no key.

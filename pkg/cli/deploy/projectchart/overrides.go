@@ -22,6 +22,8 @@ type Overrides struct {
 	tree Object
 	// ofEnvironment has the sorted names of those in the file of the environment.
 	ofEnvironment []string
+	// storedNames replaces the names of the tree, because a revision does not keep the values under components.
+	storedNames []string
 }
 
 // Document is a document of a file of values, as package yamlfile returns it.
@@ -95,6 +97,9 @@ func (o Overrides) Tree() helm.Values { return helm.Values(o.tree).Clone() }
 
 // Names returns the sorted names of the values, such as apps.orders.service.
 func (o Overrides) Names() (names []string) {
+	if o.storedNames != nil {
+		return o.storedNames
+	}
 	for _, path := range leaves(o.tree) {
 		names = append(names, strings.Join(path, "."))
 	}

@@ -37,6 +37,8 @@ type Values struct {
 	// RuntimeImage contains /controlplane. It is "" if the cluster's control plane is too old to offer one.
 	RuntimeImage       string   `json:"runtimeImage,omitempty"`
 	RuntimePullSecrets []string `json:"runtimePullSecrets,omitempty" generated:"set imagePullSecrets"`
+
+	Provenance Provenance `json:"provenance,omitzero" generated:"remove it"`
 }
 
 // Component changes a Component of the project. Package mapping applies it, and the templates do not read it.
@@ -109,7 +111,7 @@ type App struct {
 	Database Database `json:"database,omitempty" generated:"write database into the run file"`
 	// Migration is the position of a migration among those of the project, from 1. It is 0 for an app that keeps running.
 	Migration int `json:"migration,omitempty" generated:"let another app wait for this one with dependsOn in the run file"`
-	// EnvRevision changes with the app's Secrets, which replaces its pods.
+	// EnvRevision changes with the secrets that the app needs, which replaces its pods.
 	EnvRevision string `json:"envRevision,omitempty" generated:"remove it"`
 }
 

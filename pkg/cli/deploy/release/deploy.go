@@ -30,6 +30,8 @@ type Deployment struct {
 	Builder *appimage.Builder
 	Checker podcheck.Checker
 	Runtime Runtime
+	// Source is for the Promotion of the Facts.
+	Source Source
 	// Out gets the findings of a check, and the changes of a dry run.
 	Out io.Writer
 	Waivers
@@ -38,6 +40,9 @@ type Deployment struct {
 	// StoreLogins allows storing the user's logins to private registries in the cluster, after a question.
 	StoreLogins bool
 
+	// isStored says that the Facts are those of plan.Stored, and description is what "helm history" says about the revision.
+	isStored    bool
+	description string
 	// plan follows from the facts that are known so far.
 	plan *plan.Plan
 	// lacksControlPlane says that the cluster has none yet.
@@ -107,7 +112,15 @@ func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err 
 	if err := d.readRelease(ctx, unlocked, current); err != nil {
 		return nil, err
 	}
-	d.Facts.Images, err = d.checkImages(ctx, d.plan.Values, d.Facts.Cluster.LastValues)
+	switch {
+	case d.isStored && d.lacksControlPlane:
+		return nil, errors.New(`the cluster has no control plane: install it with "dapr init -k", or deploy the project again`)
+	case d.isStored:
+	case d.Facts.Promotion != nil:
+		d.Facts.Images, err = d.checkPromotedImages(ctx, d.plan.Values, d.Facts.Cluster.LastValues)
+	default:
+		d.Facts.Images, err = d.checkImages(ctx, d.plan.Values, d.Facts.Cluster.LastValues)
+	}
 	if err = errors.Join(d.replan(ctx), err); err != nil {
 		return nil, printable.KeepLines(err)
 	}
@@ -144,7 +157,7 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 		return false, err
 	}
 	if !changed {
-		return false, d.finish(ctx, l, current.Revision, nil)
+		return false, d.keep(ctx, l, current)
 	}
 	if err := d.checkNewObjects(ctx, current); err != nil {
 		return false, err
@@ -170,6 +183,9 @@ func (d *Deployment) prepare(ctx context.Context, l *lock, current *helm.Release
 		return err
 	}
 	if err := d.deliverImages(ctx, built, &d.Facts.Images); err != nil {
+		return err
+	}
+	if err := d.copyPromotedImages(ctx); err != nil {
 		return err
 	}
 	if err := d.replan(ctx); err != nil {
@@ -215,13 +231,12 @@ func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
 	if err := d.addPasswords(ctx); err != nil {
 		return err
 	}
-	if len(d.plan.Uploads) == 0 {
-		return nil
+	if len(d.plan.Uploads) > 0 {
+		if err := d.step("Writing the secrets", func() error { return d.upload(ctx) }); err != nil {
+			return err
+		}
 	}
-	if err := d.step("Uploading the local secrets", func() error { return d.upload(ctx) }); err != nil {
-		return err
-	}
-	if err := d.readSecrets(ctx); err != nil {
+	if err := d.readSecrets(ctx); err != nil { // Each app's envRevision depends on one of the passwords.
 		return err
 	}
 	return d.replan(ctx)
@@ -275,7 +290,10 @@ func (d *Deployment) checkNewObjects(ctx context.Context, current *helm.Release)
 
 func (d *Deployment) request() (helm.Request, error) {
 	chart, err := projectchart.Load()
-	return helm.Request{Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout}, err
+	return helm.Request{
+		Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout,
+		AppVersion: d.plan.Values.Provenance.Version(), Description: d.describe(),
+	}, err
 }
 
 // apply creates the next revision, and waits for it.

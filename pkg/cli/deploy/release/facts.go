@@ -86,6 +86,7 @@ func (d *Deployment) readRelease(ctx context.Context, l *lock, current *helm.Rel
 	if d.Facts.Last, c.LastValues, err = l.lastData(ctx, current); err != nil {
 		return err
 	}
+	d.numberRevision(current)
 	c.IsUnrecorded = current == nil && l.wasDeployed && l.data == nil
 	if current == nil && !l.wasDeployed {
 		c.Others = d.otherProjects(ctx)
@@ -108,7 +109,7 @@ func (d *Deployment) readSecrets(ctx context.Context) error {
 			return err
 		}
 		if secret != nil {
-			d.Facts.Cluster.Secrets[name] = plan.Secret{Data: secret.Data, Version: secret.ResourceVersion}
+			d.Facts.Cluster.Secrets[name] = plan.Secret{Data: secret.Data}
 		}
 	}
 	return nil

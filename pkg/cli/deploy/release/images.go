@@ -31,6 +31,9 @@ type Runtime interface {
 
 // imagesToBuild returns the sorted names of the images that the user's values neither name nor replace.
 func (d *Deployment) imagesToBuild(wanted projectchart.Values) []string {
+	if d.Facts.Promotion != nil {
+		return nil
+	}
 	needed := make(map[string]bool)
 	for _, app := range wanted.Apps {
 		if _, isKnown := d.Project.Builds[app.Build]; isKnown && app.Image == "" && wanted.Images[app.Build] == "" {
@@ -44,10 +47,7 @@ func (d *Deployment) imagesToBuild(wanted projectchart.Values) []string {
 // of the newest revision. It changes nothing.
 func (d *Deployment) checkImages(ctx context.Context, wanted, last projectchart.Values) (mapping.Images, error) {
 	b := d.Builder
-	var nodes []corev1.Node
-	if list, err := d.Cluster.Clientset.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"}); err == nil { // a user may not be allowed to
-		nodes = list.Items
-	}
+	nodes := d.nodes(ctx)
 	b.Registry = cmp.Or(b.Registry, wanted.Registry, last.Registry)
 	if b.Registry == "" {
 		b.Local = appimage.LocalOf(d.Cluster.ContextName(), nodes)
@@ -72,6 +72,15 @@ func (d *Deployment) checkImages(ctx context.Context, wanted, last projectchart.
 	}
 	b.Architecture = cmp.Or(images.Architecture, ofNodes)
 	return images, d.checkDelivery(ctx, builds)
+}
+
+// nodes returns none to a user who may not list them.
+func (d *Deployment) nodes(ctx context.Context) []corev1.Node {
+	list, err := d.Cluster.Clientset.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return nil
+	}
+	return list.Items
 }
 
 // inspectFinished notes the users of the images that are not built. It returns the architecture of a promoted image that has

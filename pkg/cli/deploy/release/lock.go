@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,6 +29,10 @@ const (
 	// that, because it calls a revision deployed as soon as the cluster has accepted its objects. The name has the
 	// version of this format.
 	readyAnnotation = "deploy.dapr.io/ready-revision-v1"
+	// healthyAnnotation on the Lease has the last healthyKept revisions that have been ready, as a JSON list. That is more
+	// than Helm keeps.
+	healthyAnnotation = "deploy.dapr.io/healthy-revisions-v1"
+	healthyKept       = 50
 )
 
 // lock keeps other commands from changing the release. It is a Lease, which stays when it is free.
@@ -38,6 +43,8 @@ type lock struct {
 	// wasDeployed says that the project has run before, and readyRevision is the one to roll back to, or 0.
 	wasDeployed   bool
 	readyRevision int
+	// healthy has the revisions that have been ready, oldest first. The previous release has recorded only readyRevision.
+	healthy []int
 	// data is the record of where the project keeps its data, or nil.
 	data *plan.Data
 }
@@ -119,6 +126,8 @@ func (l *lock) read(ctx context.Context) (isTaken bool, err error) {
 	var text string
 	text, l.wasDeployed = lease.Annotations[readyAnnotation]
 	l.readyRevision, _ = strconv.Atoi(text) // without a number, there is no rollback
+	l.healthy = nil
+	_ = json.Unmarshal([]byte(lease.Annotations[healthyAnnotation]), &l.healthy) // The annotation may be missing.
 	l.data, err = plan.RecordIn(lease)
 	return lease.Spec.HolderIdentity != nil && *lease.Spec.HolderIdentity != "", err
 }
@@ -128,13 +137,19 @@ func (l *lock) noteReady(ctx context.Context, revision int) error {
 	if l.wasDeployed && revision == l.readyRevision {
 		return nil
 	}
+	l.healthy = slices.Compact(append(l.healthy, l.readyRevision, revision))
+	l.healthy = l.healthy[max(0, len(l.healthy)-healthyKept):]
+	if revision == 0 { // The next installation counts from 1 again.
+		l.healthy = nil
+	}
 	l.readyRevision = revision
 	l.wasDeployed = true
-	return l.annotate(ctx, readyAnnotation, strconv.Itoa(revision))
+	healthy, _ := json.Marshal(l.healthy) // Numbers always have a JSON form.
+	return l.annotate(ctx, map[string]string{readyAnnotation: strconv.Itoa(revision), healthyAnnotation: string(healthy)})
 }
 
-func (l *lock) annotate(ctx context.Context, name, value string) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{name: value}}})
+func (l *lock) annotate(ctx context.Context, annotations map[string]string) error {
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err == nil {
 		_, err = l.Cluster.Clientset.CoordinationV1().Leases(l.Namespace).Patch(ctx, l.leaseName(), types.MergePatchType, patch, metav1.PatchOptions{})
 	}

@@ -69,7 +69,7 @@ func (l *lock) noteData(ctx context.Context, data plan.Data) error {
 		return nil
 	}
 	l.data = &data
-	return l.annotate(ctx, plan.RecordAnnotation, string(text))
+	return l.annotate(ctx, map[string]string{plan.RecordAnnotation: string(text)})
 }
 
 // volumes returns plan.Data.Volumes for the servers among the objects of a revision.

@@ -45,11 +45,9 @@ type Release struct {
 var errDeclined = errors.New("the release was not changed")
 
 // open returns the newest revision, or nil.
-func (r *Release) open(ctx context.Context) (_ *helm.Release, err error) {
-	if r.helm == nil {
-		if r.helm, err = helm.New(r.Cluster.Getter(), r.Namespace, nil); err != nil {
-			return nil, err
-		}
+func (r *Release) open(ctx context.Context) (*helm.Release, error) {
+	if err := r.connect(); err != nil {
+		return nil, err
 	}
 	current, err := r.helm.Status(ctx, r.Name)
 	switch {
@@ -57,10 +55,31 @@ func (r *Release) open(ctx context.Context) (_ *helm.Release, err error) {
 		return nil, nil //nolint:nilnil // a missing release is not an error
 	case err != nil:
 		return nil, fmt.Errorf("read the release %s: %w", r.Name, err)
-	case current.Chart != projectchart.Name:
-		return nil, fmt.Errorf("the release %s in the namespace %s belongs to the chart %s: give the project another name or --namespace", r.Name, r.Namespace, current.Chart)
+	}
+	if err := r.checkChart(current); err != nil {
+		return nil, err
 	}
 	return current, nil
+}
+
+// connect prepares Helm once. It sends no request.
+func (r *Release) connect() error {
+	if r.helm != nil {
+		return nil
+	}
+	client, err := helm.New(r.Cluster.Getter(), r.Namespace, nil)
+	if err == nil {
+		r.helm = client
+	}
+	return err
+}
+
+// checkChart refuses the release of another program.
+func (r *Release) checkChart(current *helm.Release) error {
+	if current.Chart != projectchart.Name {
+		return fmt.Errorf("the release %s in the namespace %s belongs to the chart %s: give the project another name or --namespace", r.Name, r.Namespace, current.Chart)
+	}
+	return nil
 }
 
 // openLocked is open for the holder of the lock. A killed command may have left its revision pending, which would block Helm.

@@ -56,7 +56,10 @@ func (d *Deployment) noteIfReady(ctx context.Context, l *lock, current *helm.Rel
 // noteSuccess records a revision that works, and where it keeps its data.
 func (d *Deployment) noteSuccess(ctx context.Context, l *lock, revision int) (err error) {
 	data := d.plan.Data
-	data.Origin = originOf(d.RunFile)
+	data.Origin = d.Facts.Last.Origin
+	if !d.isStored {
+		data.Origin = originOf(d.RunFile)
+	}
 	if data.Volumes, err = d.volumes(ctx, d.plan.Objects); err != nil {
 		return err
 	}
@@ -106,7 +109,7 @@ func (d *Deployment) finish(ctx context.Context, l *lock, revision int, failure 
 func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 	target := l.readyRevision
 	const stays = "was not rolled back"
-	byHand := fmt.Sprintf("The old pods of an app that crashes keep serving. Fix the cause and deploy again, or run \"helm rollback %s %d -n %s\"", d.Name, target, d.Namespace)
+	byHand := fmt.Sprintf("The old pods of an app that crashes keep serving. Fix the cause and deploy again, or run \"%s --skip-check\"", d.rollbackCommand())
 	history, err := d.helm.History(ctx, d.Name)
 	if err != nil {
 		return fmt.Errorf("%s: %w", stays, err)
