@@ -39,3 +39,12 @@ func (c *checker) noteEnvironments() {
 		}
 	}
 }
+
+// AddOfEnvironment adds each mistake of a joined error about the environment in a directory.
+func (r *Result) AddOfEnvironment(dir string, err error) {
+	first := len(r.Mistakes)
+	r.add(filepath.Join(dir, environment.FileName), err)
+	for _, m := range r.Mistakes[first:] {
+		m.File = short(m.File)
+	}
+}

@@ -82,7 +82,7 @@ func (c *checker) walk(directory string, o origin) {
 func (c *checker) list(directory string, o origin) []string {
 	files, subdirs, err := yamlfile.List(directory)
 	if err != nil {
-		c.result.Add(directory, cannotRead(err))
+		c.result.add(directory, cannotRead(err))
 	}
 	for _, path := range files {
 		c.note(path, o)
@@ -155,7 +155,7 @@ func (c *checker) readRunFile(f *file) {
 	f.done = true
 	c.result.Files++
 	run, err := runfile.Source{Path: f.path, Home: c.home}.Read(nil)
-	if c.result.Add(f.path, err); run == nil {
+	if c.result.add(f.path, err); run == nil {
 		return
 	}
 	c.result.Mistakes = append(c.result.Mistakes, run.Warnings...)
@@ -192,7 +192,7 @@ func (c *checker) readConfiguration(f *file, env []string) {
 	f.done = true
 	c.result.Files++
 	config, err := resource.LoadConfiguration(resource.EnvIn(c.env, f.env), f.path)
-	if c.result.Add(f.path, err); config != nil {
+	if c.result.add(f.path, err); config != nil {
 		c.resources = append(c.resources, config)
 	}
 }
@@ -231,12 +231,12 @@ func (c *checker) readResources() {
 		case f.origin < loaded && isTemplate(f.path, text, err):
 		case len(found) == 0 && err == nil && f.origin == named:
 			c.result.Files++
-			c.result.Add(f.path, errors.New("has no resource of the group dapr.io, and no apps"))
+			c.result.add(f.path, errors.New("has no resource of the group dapr.io, and no apps"))
 		case len(found) == 0 && err == nil:
 		case sure:
 			c.result.Files++
 			c.resources = append(c.resources, found...)
-			c.result.Add(f.path, err)
+			c.result.add(f.path, err)
 			hasResources[filepath.Dir(f.path)] = true
 		default:
 			doubts = append(doubts, doubt{f, err})
@@ -246,7 +246,7 @@ func (c *checker) readResources() {
 	for _, d := range doubts {
 		if hasResources[filepath.Dir(d.path)] || d.origin == inside && nothingElse {
 			c.result.Files++
-			c.result.Add(d.path, d.err)
+			c.result.add(d.path, d.err)
 		}
 	}
 }

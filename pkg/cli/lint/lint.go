@@ -31,14 +31,14 @@ type Result struct {
 	Environments []Environment
 }
 
-// Add adds each mistake of a joined error. Those that name no file are about the one with the path.
-func (r *Result) Add(path string, err error) {
+// add adds each mistake of a joined error. Those that name no file are about the one with the path.
+func (r *Result) add(path string, err error) {
 	if err == nil {
 		return
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range joined.Unwrap() {
-			r.Add(path, e)
+			r.add(path, e)
 		}
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,10 @@ type Server struct {
 	Applied func(o *unstructured.Unstructured, add func(path string, o *unstructured.Unstructured))
 	// Log is the log of every pod. It can be followed without an end.
 	Log string
+	// ID is the UID of the namespace kube-system. If it is "", the user may not read that namespace.
+	ID string
+	// Requests counts all that have arrived.
+	Requests atomic.Int64
 
 	t       *testing.T
 	server  *httptest.Server
@@ -62,16 +67,24 @@ func New(t *testing.T, paths ...string) *Server {
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	s.server, s.URL = server, server.URL
-	s.Kubeconfig = filepath.Join(t.TempDir(), "config")
-	err := clientcmd.WriteToFile(api.Config{
-		Clusters:       map[string]*api.Cluster{"test": {Server: server.URL}},
-		Contexts:       map[string]*api.Context{"test": {Cluster: "test"}},
-		CurrentContext: "test",
-	}, s.Kubeconfig)
-	if err != nil {
+	s.Kubeconfig = Kubeconfig(t, "test", map[string]*Server{"test": s})
+	return s
+}
+
+// Kubeconfig writes a kubeconfig with a context for each of the servers, by its name, and returns its path.
+func Kubeconfig(t *testing.T, current string, servers map[string]*Server) string {
+	t.Helper()
+	config := api.NewConfig()
+	config.CurrentContext = current
+	for name, s := range servers {
+		config.Clusters[name] = &api.Cluster{Server: s.URL}
+		config.Contexts[name] = &api.Context{Cluster: name}
+	}
+	path := filepath.Join(t.TempDir(), "config")
+	if err := clientcmd.WriteToFile(*config, path); err != nil {
 		t.Fatal(err)
 	}
-	return s
+	return path
 }
 
 // Paths returns the paths of all objects, sorted.
@@ -97,6 +110,7 @@ func (s *Server) Remove(path string) {
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.Requests.Add(1)
 	if strings.HasSuffix(r.URL.Path, "/log") {
 		_, _ = io.WriteString(w, s.Log)
 		w.(http.Flusher).Flush()
@@ -127,6 +141,11 @@ func (s *Server) respond(r *http.Request) (code int, body any) {
 		return http.StatusOK, metav1.APIVersions{Versions: []string{"v1"}}
 	case "/apis":
 		return http.StatusOK, groups()
+	case "/api/v1/namespaces/kube-system":
+		if s.ID == "" {
+			return refuse(http.StatusForbidden, metav1.StatusReasonForbidden, "you may not")
+		}
+		return http.StatusOK, map[string]any{"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]string{"uid": s.ID}}
 	}
 	version := strings.TrimPrefix(strings.TrimPrefix(path, "/apis/"), "/api/")
 	if known := kinds[version]; known != nil {

@@ -32,7 +32,7 @@ func (opts *lintOptions) checkEnvironments(ctx context.Context, result *lint.Res
 		project, _ := mapping.Name(file) // Only the standard input has no name.
 		e, err := environment.Load(file.Path, project, filepath.Base(found.Dir))
 		if err != nil {
-			result.Add(filepath.Join(found.Dir, environment.FileName), err)
+			result.AddOfEnvironment(found.Dir, err)
 			continue
 		}
 		opts.checkEnvironment(ctx, result, e)
@@ -46,7 +46,7 @@ func (opts *lintOptions) checkEnvironment(ctx context.Context, result *lint.Resu
 			return isError && m.Line > 0 && strings.Contains(obstacle, m.Message)
 		})
 		if !isReported {
-			result.Add(e.File(), errors.New(obstacle))
+			result.AddOfEnvironment(e.Dir, errors.New(obstacle))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/environment"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 )
 
@@ -49,4 +50,14 @@ func TestResourcesAreSavedBeforeTheirDeletion(t *testing.T) {
 			require.Contains(t, string(text), "name: orders\n  namespace: shop\n")
 		})
 	}
+}
+
+func TestAnEnvironmentDoesNotTakeTheControlPlaneWithIt(t *testing.T) {
+	streams, _, _, _ := iostreams.Test()
+	opts := &uninstallOptions{Factory: cmdutil.NewFactory(nil, streams)}
+	require.NoError(t, opts.confirmBeyondEnvironment())
+	opts.Environment = &environment.Environment{Name: "staging"}
+	require.ErrorContains(t, opts.confirmBeyondEnvironment(), "dapr undeploy -e staging")
+	opts.yes = true
+	require.NoError(t, opts.confirmBeyondEnvironment())
 }

@@ -106,3 +106,18 @@ func FuzzIgnoreRules(f *testing.F) {
 		}
 	})
 }
+
+func TestTheEnvironmentsOfAProjectAreIgnored(t *testing.T) {
+	dir := t.TempDir()
+	ignore, err := newIgnoreRules(dir, nil)
+	require.NoError(t, err)
+	ignore.runFile = filepath.Join(dir, "dapr.yaml")
+	file := filepath.Join(dir, "environments", "staging", "environment.yaml")
+	code := filepath.Join(dir, "environments", "settings.py")
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
+	for _, path := range []string{file, code} {
+		require.NoError(t, os.WriteFile(path, nil, 0o600))
+		require.True(t, ignore.ignores(dir, file, false))
+	}
+	require.False(t, ignore.ignores(dir, code, false))
+}
