@@ -86,6 +86,8 @@ type Request struct {
 	Timeout time.Duration
 	// AppVersion and Description are the columns of "helm history". The defaults are the chart's version, and Helm's text.
 	AppVersion, Description string
+	// SkipHooks stores the chart's hooks without running them.
+	SkipHooks bool
 }
 
 // Status is the state of a revision.
@@ -110,9 +112,9 @@ type Release struct {
 	Chart, Version string
 	// Values are the values set by the user, without the chart's defaults.
 	Values Values
-	// Manifest holds all objects of the release as YAML.
-	Manifest string
-	Notes    string
+	// Manifest holds all objects of the release as YAML, and Hooks those of the chart's hooks.
+	Manifest, Hooks string
+	Notes           string
 	// Description says what has made the revision, or why it has failed.
 	Description string
 }
@@ -146,6 +148,9 @@ func newRelease(found release.Releaser) (*Release, error) {
 	made := &Release{
 		Name: r.Name, Namespace: r.Namespace, Revision: r.Version,
 		Values: Values(r.Config), Manifest: r.Manifest, Status: Failed,
+	}
+	for _, hook := range r.Hooks {
+		made.Hooks += "---\n" + hook.Manifest + "\n"
 	}
 	if r.Chart != nil && r.Chart.Metadata != nil {
 		made.Chart, made.Version = r.Chart.Metadata.Name, r.Chart.Metadata.AppVersion
@@ -236,6 +241,7 @@ func (c *Client) Install(ctx context.Context, r Request) (*Release, error) {
 	install.Description = r.Description
 	install.ReleaseName, install.Namespace = r.Name, c.namespace
 	install.Timeout = r.Timeout
+	install.DisableHooks = r.SkipHooks
 	install.ServerSideApply = serverApplies
 	install.WaitStrategy = kube.HookOnlyStrategy
 	install.SkipSchemaValidation = true
@@ -267,6 +273,7 @@ func (c *Client) upgrade(ctx context.Context, r Request, plan bool) (*Release, e
 	upgrade.Description = r.Description
 	upgrade.Namespace = c.namespace
 	upgrade.Timeout = r.Timeout
+	upgrade.DisableHooks = r.SkipHooks
 	upgrade.ServerSideApply = serverAppliesLater
 	upgrade.WaitStrategy = kube.HookOnlyStrategy
 	upgrade.SkipSchemaValidation = true

@@ -69,8 +69,11 @@ type translator struct {
 	env               *dotEnv
 	services, volumes tree
 	// servers has what each sidecar waits for.
-	servers   tree
-	obstacles []error
+	servers tree
+	// lastMigration is the service that each app waits for, or "". databases has those with a service so far.
+	lastMigration string
+	databases     []projectchart.Database
+	obstacles     []error
 }
 
 type tree = map[string]any
@@ -85,6 +88,7 @@ func (c *Compose) translate(p *plan.Plan) (*Translation, []error) {
 	t.addSecrets()
 	t.addServers()
 	t.addResources()
+	t.addMigrations(p.Migrations)
 	for _, o := range plan.Deployments(p.Objects) {
 		var d appsv1.Deployment
 		if err := projectchart.Convert(o.Object, &d); err != nil {

@@ -29,13 +29,20 @@ type pod struct {
 	annotations map[string]string
 	config      *inject.Config
 	container   corev1.Container
+	// initContainers have no services of their own, except for the one that creates a database.
+	initContainers []corev1.Container
+}
+
+func (t *translator) podOf(appID string, template corev1.PodTemplateSpec) pod {
+	return pod{
+		appID: appID, values: t.values.App(appID), annotations: template.Annotations,
+		container: template.Spec.Containers[0], initContainers: template.Spec.InitContainers,
+	}
 }
 
 // addApp adds three services for each replica. Their names are in lower case, because Compose names images after them.
 func (t *translator) addApp(d *appsv1.Deployment) {
-	template := d.Spec.Template
-	p := pod{appID: inject.AppID(template.Annotations), annotations: template.Annotations, container: template.Spec.Containers[0]}
-	p.values = t.values.App(p.appID)
+	p := t.podOf(inject.AppID(d.Spec.Template.Annotations), d.Spec.Template)
 	p.config = t.readAnnotations(p)
 	app := t.app(p)
 	sidecar := t.sidecar(p)
@@ -63,7 +70,9 @@ func (t *translator) addReplica(name string, p pod, app, sidecar tree) {
 		service["network_mode"] = "service:" + name + networkSuffix
 	}
 	sidecar["depends_on"] = t.servers
-	app["depends_on"] = tree{name + sidecarSuffix: tree{"condition": "service_healthy"}}
+	awaited := t.prerequisites(p)
+	awaited[name+sidecarSuffix] = tree{"condition": "service_healthy"}
+	app["depends_on"] = awaited
 	t.addService(name+networkSuffix, t.network(name, p))
 	t.addService(name+sidecarSuffix, sidecar)
 	t.addService(name, app)
@@ -95,10 +104,14 @@ func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
 func (t *translator) app(p pod) tree {
 	env := tree{"DAPR_HTTP_PORT": strconv.Itoa(portforward.SidecarPort), "DAPR_GRPC_PORT": fmt.Sprint(p.config.GRPCPort), "APP_PROTOCOL": p.config.AppProtocol}
-	for _, variable := range p.container.Env {
-		env[variable.Name] = variable.Value
-	}
-	maps.Copy(env, t.tokens(p)) // The chart refers to a Secret only for a token.
+	app := t.container(p, env)
+	maps.Copy(env, t.tokens(p))
+	return app
+}
+
+// container returns the service of an app or a migration. It adds the container's variables to env, which the service gets.
+func (t *translator) container(p pod, env tree) tree {
+	maps.Copy(env, t.variables(p.container))
 	app := tree{"init": true, "environment": env, "labels": t.labels(p)}
 	t.setImage(app, p)
 	setList(app, "entrypoint", p.container.Command)

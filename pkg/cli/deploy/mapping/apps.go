@@ -40,18 +40,22 @@ func (p *Project) mapApp(app runfile.App, configuration string) (mapped projectc
 			p.refuse("the app %s has createService, but no appPort: write the port on which it listens", app.AppID)
 		}
 	}
-	if app.Image != "" {
-		// As in "dapr run -k", the image has its own command, and that of the run file is for this machine.
-		mapped.Image = app.Image
-		mapped.ImagePullPolicy = app.PullPolicy
-	} else {
-		p.addBuild(app, &mapped)
-	}
+	p.mapImage(app, &mapped)
 	p.avoidSidecarPorts(app, &mapped)
 	if p.givenTo(app).Command == nil {
 		p.mapArguments(app, mapped.Command)
 	}
 	return mapped
+}
+
+func (p *Project) mapImage(app runfile.App, mapped *projectchart.App) {
+	if app.Image != "" {
+		// As in "dapr run -k", the image has its own command, and that of the run file is for this machine.
+		mapped.Image = app.Image
+		mapped.ImagePullPolicy = app.PullPolicy
+	} else {
+		p.addBuild(app, mapped)
+	}
 }
 
 func annotationsOf(app runfile.App, configuration string) projectchart.Texts {
@@ -131,12 +135,8 @@ func (p *Project) checkLifetime(app runfile.App) {
 	if p.options.Given.Apps[app.AppID].Replicas != nil {
 		return
 	}
-	isAwaited := slices.ContainsFunc(p.apps, func(other runfile.App) bool { return other.DependsOn[app.AppID] == runner.Completed })
 	isServer := app.AppPort != 0 || app.FreeAppPort || app.Restart == runner.RestartAlways
 	switch {
-	case isAwaited:
-		p.refuse(`the app %s must complete, but it would be restarted again and again: move it to "steps" if it only prepares this machine, `+
-			"or do its work when another app starts, or leave it out with --set apps.%[1]s.replicas=0", app.AppID)
 	case isServer:
 	case app.RunsOnce:
 		p.refuse(`the app %s has "restart: no" and no port, but it would be restarted whenever it exits: leave it out with --set apps.%[1]s.replicas=0, `+

@@ -108,7 +108,9 @@ func (p *Project) runsOwnCommand(app runfile.App, found *candidate) bool {
 	pair := []string{app.AppID, other}
 	slices.Sort(pair)
 	if found.placeOf(app.Dir) != "" {
-		p.warn("The apps %s and %s share %s, so each runs its command from the run file, and not the image's own", pair[0], pair[1], found.Dockerfile)
+		if !p.isMigration(app.AppID) {
+			p.warn("The apps %s and %s share %s, so each runs its command from the run file, and not the image's own", pair[0], pair[1], found.Dockerfile)
+		}
 		return false
 	}
 	p.refuse("the apps %s and %s share %s, whose command would start the same program for both: set apps.%[4]s.command to the app's command in the image, which is [] for the image's own, "+
@@ -131,7 +133,8 @@ func (p *Project) replaceSidecarCommand(app runfile.App, b Build) {
 func (p *Project) otherProgramIn(b Build, app runfile.App) string {
 	for _, other := range p.apps {
 		isSame := other.Dir == app.Dir && slices.Equal(other.Command, app.Command)
-		if isSame || other.Image != "" || other.AppID == app.AppID || len(other.Command) == 0 {
+		isOnlyMigration := p.isMigration(other.AppID) && !p.isMigration(app.AppID) // The image's command stays that of app.
+		if isSame || isOnlyMigration || other.Image != "" || other.AppID == app.AppID || len(other.Command) == 0 {
 			continue
 		}
 		if found := p.findDockerfile(other); found != nil && found.isForApp && found.equals(b) {

@@ -90,12 +90,13 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 	p.addDatabases()
 	r := p.loadResources(file)
 	configurations := r.addConfigurations()
-	for i, app := range p.apps {
+	for i, app := range r.apps {
 		mapped := p.mapApp(app, configurations[i].Name())
 		r.supplySidecar(app, configurations[i], &mapped)
 		r.checkNeeds(app, configurations[i])
 		p.addApp(app.AppID, mapped)
 	}
+	p.addMigrations()
 	r.addToValues()
 	p.noteEnvironment()
 	p.finishBuilds(file)

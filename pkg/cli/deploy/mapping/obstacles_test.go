@@ -63,7 +63,8 @@ func TestObstacles(t *testing.T) {
 	endpoint := document("HTTPEndpoint", "{name: pay}", `{baseUrl: "http://[::1]:9101"}`)
 	for want, given := range map[string]files{
 		`write "appID: order-api"`:        withApps("appID: Order_API", "appID: web"),
-		"apps.a.replicas=0":               withApps("appID: a", "appID: b, dependsOn: {a: completed}"),
+		"apps.a.replicas=0":               withApps("appID: a, appPort: 0", "appID: b, dependsOn: {a: completed}"),
+		"remove c from its dependsOn":     withApps("appID: a, dependsOn: [c]", "appID: b, dependsOn: {a: completed}", "appID: c"),
 		`has "restart: no" and no port`:   withApps("appID: a, restart: no"),
 		"the entries of the app a differ": withApps("appID: a", "appID: a, env: {A: b}"),
 		"createService, but no appPort":   withApps("appID: a, createService: true"),

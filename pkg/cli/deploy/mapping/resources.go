@@ -17,8 +17,9 @@ import (
 // resources collects those of all apps.
 type resources struct {
 	*Project
-	// file has the apps with the IDs that they have on this machine, in the order of Project.apps.
+	// file has the apps with the IDs that they have on this machine, in the order of apps. Both lack the migrations.
 	file *runfile.File
+	apps []runfile.App
 	used []*used
 	// loaded has the documents that an app loads on this machine.
 	loaded map[resource.Source]bool
@@ -43,12 +44,13 @@ func (u *used) component() *resource.Component {
 
 // loadResources maps the resources in the apps' directories.
 func (p *Project) loadResources(file *runfile.File) *resources {
-	r := &resources{Project: p, file: file, loaded: make(map[resource.Source]bool)}
+	r := &resources{Project: p, loaded: make(map[resource.Source]bool)}
+	r.file, r.apps = p.withSidecars(file)
 	var own, initial []*used
 	byApp := r.loadAll()
-	for i, app := range file.Apps {
+	for i, app := range r.file.Apps {
 		for _, one := range byApp[i] {
-			u := &used{Resource: one, apps: []string{p.apps[i].AppID}, dir: app.ComponentDir(), isDefault: defaults.IsFile(one.Head().Source.File)}
+			u := &used{Resource: one, apps: []string{r.apps[i].AppID}, dir: app.ComponentDir(), isDefault: defaults.IsFile(one.Head().Source.File)}
 			if u.isDefault {
 				initial = append(initial, u)
 			} else {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
@@ -99,6 +100,8 @@ func (r *resources) supply(app runfile.App, name string, mapped *projectchart.Ap
 	}
 	switch {
 	case slices.Contains(annotatedVariables(given), name):
+	case name == runner.DatabaseVariable && app.Database != "":
+		return "only the app itself gets the URL of its database: use a variable with another name"
 	case !fitName.MatchString(name):
 		return "a sidecar's variables have only letters, digits and underscores: rename it"
 	case isPlain && unfitValue.MatchString(value):

@@ -27,7 +27,7 @@ func (f Facts) NeedOfCheck(next *Plan, appID string) Need {
 	switch {
 	case !hadStore && !mayHaveStore:
 		return Never
-	case isStopped && leavesOut(next.Values, appID):
+	case isStopped && (leavesOut(next.Values, appID) || next.Values.Apps[appID].Migration > 0):
 		return Never
 	case isStopped && leavesOut(f.Cluster.LastValues, appID):
 		return Always

@@ -25,6 +25,8 @@ type Data struct {
 	// Apps has the sorted app IDs.
 	Apps   []string `json:"apps,omitempty"`
 	Stores []Store  `json:"stores,omitempty"`
+	// Databases has those of the apps.
+	Databases []projectchart.Database `json:"databases,omitempty"`
 	// OwnPostgres names the Secret that leads to the user's own server, or is "" for the bundled one.
 	OwnPostgres string `json:"ownPostgres,omitempty"`
 	// Volumes has the UID of each volume claim that has held data, by its name. Losses counts the deployments that
@@ -76,6 +78,13 @@ func DataOf(name string, appIDs []string, objects []*unstructured.Unstructured, 
 	}
 	slices.SortFunc(d.Stores, func(a, b Store) int { return cmp.Compare(a.Name, b.Name) })
 	return d, nil
+}
+
+// DataOfRevision is DataOf for the values of a revision, and the objects that are rendered from them.
+func DataOfRevision(name string, values projectchart.Values, objects []*unstructured.Unstructured) (Data, error) {
+	d, err := DataOf(name, values.RunningApps(), objects, values.Postgres.Own())
+	d.Databases = append(d.Databases, values.Postgres.Databases...)
+	return d, err
 }
 
 func (d *Data) add(c *resource.Component) {

@@ -12,7 +12,7 @@ import (
 func (p *planner) checkData() {
 	p.checkName()
 	for _, appID := range p.Last.Apps {
-		if !slices.Contains(p.Data.Apps, appID) {
+		if !slices.Contains(p.Data.Apps, appID) && !p.wasLeftOutMigration(appID) {
 			p.leave(fmt.Sprintf("the app %s would be removed, and leave its state, workflows, jobs and waiting events behind", appID),
 				fmt.Sprintf("They belong to its ID, so keep that ID. To retire it, first let its work end. "+
 					"Another app gets its values from the same table, through a store with the setting keyPrefix: %s", appID))

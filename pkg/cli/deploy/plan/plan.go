@@ -6,9 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -109,6 +109,8 @@ type Plan struct {
 	Objects []*unstructured.Unstructured
 	// Manifest is their text, as Helm stores it.
 	Manifest string
+	// Migrations run before the revision, in this order. They are not among the Objects.
+	Migrations []batchv1.Job
 	// Data is where the revision keeps its data.
 	Data     Data
 	Warnings []string
@@ -215,7 +217,10 @@ func (p *planner) render(ctx context.Context) error {
 	if p.Objects, err = kubernetes.DecodeObjects([]byte(rendered.Manifest)); err != nil {
 		return err
 	}
-	p.Data, err = DataOf(p.Project.Name, slices.Collect(maps.Keys(p.Values.Apps)), p.Objects, p.Values.Postgres.Own())
+	if p.Migrations, err = MigrationsOf(rendered, p.Values); err != nil {
+		return err
+	}
+	p.Data, err = DataOfRevision(p.Project.Name, p.Values, p.Objects)
 	p.Data.Losses = p.losses()
 	for i, s := range p.Data.Stores {
 		old, _ := p.Last.store(s.Name)
@@ -227,6 +232,7 @@ func (p *planner) render(ctx context.Context) error {
 // checkRevision compares the rendered revision with the last one, and with the cluster.
 func (p *planner) checkRevision() {
 	p.checkData()
+	p.checkDatabases()
 	p.checkSharedTables()
 	p.checkManifests()
 	if p.Cluster != nil {

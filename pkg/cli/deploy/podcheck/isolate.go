@@ -41,7 +41,11 @@ func isolate(pod *corev1.Pod, read func(name string) (map[string][]byte, error))
 			v.VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
 		}
 	}
-	app := &pod.Spec.Containers[len(pod.Spec.Containers)-1]
+	return isolateContainer(&pod.Spec.Containers[len(pod.Spec.Containers)-1], read)
+}
+
+// isolateContainer takes the secrets and the addresses from a container with the user's code.
+func isolateContainer(app *corev1.Container, read func(name string) (map[string][]byte, error)) error {
 	for i := range app.Command {
 		app.Command[i] = withoutAddresses(app.Command[i])
 	}

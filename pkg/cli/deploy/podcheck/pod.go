@@ -52,11 +52,9 @@ type launcher struct {
 func (l *launcher) launchWithin(ctx context.Context) workflowcheck.Launch {
 	return func(env []string, output io.Writer) (workflowcheck.Command, error) {
 		servers, variables := splitEnv(env)
-		pod := podOf(l.whole, variables)
-		if !l.code.Unsealed {
-			if err := isolate(pod, l.code.ReadSecret); err != nil {
-				return workflowcheck.Command{}, err
-			}
+		pod, err := l.podWith(variables)
+		if err != nil {
+			return workflowcheck.Command{}, err
 		}
 		// A Job whose response is lost to an interruption would stay until maxLifetime.
 		creating, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
@@ -79,6 +77,18 @@ func (l *launcher) launchWithin(ctx context.Context) workflowcheck.Launch {
 		}
 		return workflowcheck.Command{Done: s.done, ExitCode: func() int { return s.exitCode }, Kill: kill}, nil
 	}
+}
+
+// podWith returns the pod for one start of the code.
+func (l *launcher) podWith(variables []corev1.EnvVar) (pod *corev1.Pod, err error) {
+	pod = podOf(l.whole, variables)
+	if !l.code.Unsealed {
+		err = isolate(pod, l.code.ReadSecret)
+	}
+	if err == nil && l.code.Database != nil {
+		err = addDatabase(pod, l.code)
+	}
+	return pod, err
 }
 
 // splitEnv returns the addresses on this machine by the ports that stand for them in the pod, and the pod's variables.
@@ -192,6 +202,9 @@ func (s *start) look(ctx context.Context, pods []corev1.Pod) (exited bool, err e
 	if pod.Spec.NodeName != "" && !s.isConnected {
 		s.isConnected = true
 		s.offerServers(ctx, pod.Name)
+	}
+	if err := failedMigration(pod); err != nil {
+		return false, err
 	}
 	if endOf(pod, relayContainer) != nil {
 		return false, errors.New(`the relay in the pod of the check has exited: if the control plane is older than this program, run "dapr upgrade -k"`)

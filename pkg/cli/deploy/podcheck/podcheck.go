@@ -121,6 +121,8 @@ type Code struct {
 	SecretFiles map[string][]byte
 	// ReadSecret returns the data that a Secret of the namespace will have. The Secret need not exist.
 	ReadSecret func(name string) (map[string][]byte, error)
+	// Database is nil for an app without one.
+	Database *Database
 	// Unsealed gives the code its real secrets and the network.
 	Unsealed bool
 }

@@ -51,6 +51,16 @@ func ServerSelector(release string) string {
 	return Selector(release) + ",app.kubernetes.io/component=server"
 }
 
+// PostgresSelector is Selector for the bundled PostgreSQL.
+func PostgresSelector(release string) string {
+	return ServerSelector(release) + ",app.kubernetes.io/name=postgres"
+}
+
+// MigrationSelector is Selector for the Jobs of the migrations, and their pods.
+func MigrationSelector(release string) string {
+	return Selector(release) + ",app.kubernetes.io/component=migration"
+}
+
 // PasswordsSecret names the Secret with the Passwords. Like the other Secrets, it is no part of the release.
 func PasswordsSecret(release string) string { return release + "-passwords" }
 

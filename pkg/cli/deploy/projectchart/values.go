@@ -3,6 +3,8 @@ package projectchart
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 
@@ -196,6 +198,11 @@ func (v Values) App(id string) (app App) {
 	_ = Convert(v.Apps[id], &own)
 	_ = Convert(loader.MergeMaps(shared, own), &app)
 	return app
+}
+
+// RunningApps returns the sorted IDs of the apps that have a Deployment, which are all but the migrations.
+func (v Values) RunningApps() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(v.Apps)), func(id string) bool { return v.Apps[id].Migration > 0 })
 }
 
 // Tree returns the values as Helm takes them.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -44,7 +43,7 @@ func (d *Deployment) checkUpgrade(ctx context.Context, l *lock) error {
 		return err
 	}
 	v, err := d.check(ctx, running, d.plan.Objects, rolloutTime)
-	for _, appID := range slices.Sorted(maps.Keys(d.plan.Values.Apps)) {
+	for _, appID := range d.plan.Values.RunningApps() {
 		_, exists := d.Facts.Cluster.Replicas[appID]
 		mayHaveInstances := d.Facts.Last.HasWorkflows(appID) || d.Facts.Cluster.IsUnrecorded
 		if !exists && l.wasDeployed && mayHaveInstances {
@@ -141,6 +140,7 @@ func (d *Deployment) checkApp(ctx context.Context, appID string, next *unstructu
 	}
 	code := podcheck.Code{Objects: objects, SecretFiles: d.secretsAfterUpload(projectchart.FilesSecret(d.Name))}
 	code.Unsealed = *d.plan.Values.App(appID).UnsealedCheck // The chart has a default.
+	code.Database = d.emptyDatabase(appID)
 	code.ReadSecret = func(name string) (map[string][]byte, error) {
 		if data := d.secretsAfterUpload(name); data != nil {
 			return data, nil

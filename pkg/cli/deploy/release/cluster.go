@@ -55,6 +55,9 @@ func (d *Deployment) admitAll(ctx context.Context) (images []string, err error) 
 			}
 		}
 	}
+	for i := range d.plan.Migrations {
+		images = append(images, d.plan.Migrations[i].Spec.Template.Spec.Containers[0].Image)
+	}
 	return images, nil
 }
 

@@ -95,7 +95,7 @@ func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err 
 		return nil, err
 	}
 	err = d.requirePermissions(ctx, d.plan.Objects, "list deployments.apps", "list statefulsets.apps", "list replicasets.apps", "get,list,create pods",
-		"get pods/log", "create pods/portforward", "create,delete jobs.batch")
+		"get pods/log", "create pods/portforward", d.jobPermissions())
 	if err != nil {
 		return nil, err
 	}
@@ -168,6 +168,9 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 	// Nothing above has changed what the project's pods can see.
 	if err := d.makeWay(ctx, l); err != nil {
 		return false, errors.Join(err, d.undoUpload(ctx))
+	}
+	if err := d.migrate(ctx, current); err != nil {
+		return false, printable.KeepLines(errors.Join(fmt.Errorf("%w, because %w", errDeclined, err), d.undoUpload(ctx)))
 	}
 	return true, d.apply(ctx, l, current)
 }
@@ -246,7 +249,7 @@ func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
 // and the apps that were scaled to zero, as for an import.
 func (d *Deployment) differs(ctx context.Context, current *helm.Release) (bool, error) {
 	writesSecrets := len(d.plan.NewPasswords) > 0 || len(d.plan.Uploads) > 0
-	if current == nil || current.Status != helm.Deployed || current.Manifest != d.plan.Manifest || writesSecrets {
+	if current == nil || current.Status != helm.Deployed || current.Manifest != d.plan.Manifest || writesSecrets || d.changesMigrations(current) {
 		return true, nil
 	}
 	if d.plan.ChangesEnvironment(d.Facts.Cluster.LastValues) {
@@ -273,12 +276,7 @@ func (d *Deployment) isStopped(deployment *unstructured.Unstructured) bool {
 
 // checkNewObjects lets Helm refuse an object that somebody else has created.
 func (d *Deployment) checkNewObjects(ctx context.Context, current *helm.Release) error {
-	isNew := func(next *unstructured.Unstructured) bool {
-		return !slices.ContainsFunc(d.Facts.Cluster.Installed, func(o *unstructured.Unstructured) bool {
-			return o.GetKind() == next.GetKind() && o.GetName() == next.GetName()
-		})
-	}
-	if current == nil || !slices.ContainsFunc(d.plan.Objects, isNew) {
+	if current == nil || !slices.ContainsFunc(d.plan.Objects, d.isNewObject) {
 		return nil
 	}
 	request, err := d.request()
@@ -288,10 +286,17 @@ func (d *Deployment) checkNewObjects(ctx context.Context, current *helm.Release)
 	return err
 }
 
+// isNewObject reports whether the newest revision lacks an object.
+func (d *Deployment) isNewObject(next *unstructured.Unstructured) bool {
+	return !slices.ContainsFunc(d.Facts.Cluster.Installed, func(o *unstructured.Unstructured) bool {
+		return o.GetKind() == next.GetKind() && o.GetName() == next.GetName()
+	})
+}
+
 func (d *Deployment) request() (helm.Request, error) {
 	chart, err := projectchart.Load()
 	return helm.Request{
-		Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout,
+		Name: d.Name, Chart: chart, Values: d.plan.Tree, Timeout: d.Timeout, SkipHooks: true,
 		AppVersion: d.plan.Values.Provenance.Version(), Description: d.describe(),
 	}, err
 }

@@ -52,6 +52,9 @@ func (d *Deployment) DryRun(ctx context.Context) (changed bool, err error) {
 	if err := d.checkNewObjects(ctx, current); err != nil {
 		return false, err
 	}
+	if err := d.describeMigrations(ctx); err != nil {
+		return false, err
+	}
 	return true, d.printChanges(current, &helm.Release{Manifest: d.plan.Manifest})
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +21,7 @@ const faultPatience = time.Minute
 var errUnverified = errors.New("the new revision runs, but its sidecars could not be asked whether it works")
 
 func (d *Deployment) faults(ctx context.Context, objects []*unstructured.Unstructured) ([]podcheck.Fault, error) {
-	return d.Checker.Faults(ctx, slices.Sorted(maps.Keys(d.plan.Values.Apps)), objects)
+	return d.Checker.Faults(ctx, d.plan.Values.RunningApps(), objects)
 }
 
 // awaitFaults returns the faults of the ready pods, once none of the new ones can pass by itself.

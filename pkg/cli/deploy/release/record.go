@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -35,7 +34,7 @@ func (l *lock) lastData(ctx context.Context, current *helm.Release) (data plan.D
 	if err != nil {
 		return data, values, err
 	}
-	installed, err := plan.DataOf(l.Name, slices.Collect(maps.Keys(values.Apps)), objects, values.Postgres.Own())
+	installed, err := plan.DataOfRevision(l.Name, values, objects)
 	installed.Volumes = data.Volumes
 	installed.Losses = data.Losses
 	installed.Origin = data.Origin

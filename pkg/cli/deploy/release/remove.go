@@ -22,8 +22,14 @@ import (
 // Remove uninstalls the release, and reports whether there was one. Its volumes, Secrets, jobs and reminders stay.
 func (r *Release) Remove(ctx context.Context) (removed bool, err error) {
 	current, err := r.open(ctx)
-	if err != nil || current == nil {
+	if err != nil {
 		return false, err
+	}
+	if current == nil && !r.hasLeftovers(ctx) {
+		return false, nil
+	}
+	if current == nil {
+		return true, r.withLock(ctx, func(ctx context.Context, _ *lock) error { return r.removeLeftovers(ctx) })
 	}
 	objects, err := r.objectsOf(current)
 	if err != nil {
@@ -46,10 +52,10 @@ func (r *Release) Remove(ctx context.Context) (removed bool, err error) {
 			return err
 		}
 		return r.step("Removing the release "+r.Name, func() error {
-			if err := r.helm.Uninstall(ctx, r.Name, r.Timeout); !errors.Is(err, helm.ErrNoRelease) {
+			if err := r.helm.Uninstall(ctx, r.Name, r.Timeout); err != nil && !errors.Is(err, helm.ErrNoRelease) {
 				return err
 			}
-			return nil
+			return r.removeLeftovers(ctx)
 		})
 	})
 }

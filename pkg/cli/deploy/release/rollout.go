@@ -98,6 +98,9 @@ func (d *Deployment) finish(ctx context.Context, l *lock, revision int, failure 
 	if l.readyRevision == 0 {
 		return errors.New("the deployment has failed, and there is no working revision to roll back to: fix the cause, and deploy again")
 	}
+	if len(d.plan.Migrations) > 0 && !d.SkipMigrations {
+		d.UI.Warning("A rollback does not undo the migrations, which have completed")
+	}
 	if err := d.rollBack(ctx, l); err != nil {
 		return fmt.Errorf("the deployment has failed, and %w", err)
 	}

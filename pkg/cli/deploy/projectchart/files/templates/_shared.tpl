@@ -57,6 +57,10 @@ securityContext:
 {{- join "," $all }}
 {{- end }}
 
+{{/* Argo CD applies the servers in this wave, each migration in a later one, and all other objects in the wave 0. */}}
+{{- define "serverWave" }}-1000{{ end }}
+{{- define "beforeMigrations" }}annotations: {argocd.argoproj.io/sync-wave: {{ include "serverWave" . | quote }}}{{ end }}
+
 {{/* A server with its Service and its volume. .container has the fields that differ between servers. */}}
 {{- define "server" -}}
 {{- $name := printf "%s-%s" .root.Release.Name .name }}
@@ -66,6 +70,7 @@ kind: Service
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  {{- include "beforeMigrations" .root | nindent 2 }}
 spec:
   selector: {{ $labels }}
   ports: [{name: {{ .name }}, port: {{ .port }}}]
@@ -75,6 +80,7 @@ kind: NetworkPolicy
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  {{- include "beforeMigrations" .root | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{ $labels }}
@@ -88,6 +94,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  {{- include "beforeMigrations" .root | nindent 2 }}
 spec:
   serviceName: {{ $name }}
   selector:

@@ -2,10 +2,10 @@
 {{- /* The address of the trace store comes and goes with runtimeImage, and needs no such proof. */}}
 {{- $withoutRuntime := set (omit . "Values") "Values" (omit .Values "runtimeImage") }}
 {{- $checksum := include (print .Template.BasePath "/resources.yaml") $withoutRuntime | sha256sum | trunc 12 }}
-{{- range $id, $_ := .Values.apps }}
+{{- range $id, $own := .Values.apps }}
+{{- if $own.migration }}{{ continue }}{{ end }}
 {{- $app := include "app" (dict "root" $ "id" $id) | fromJson }}
 {{- $labels := include "labels" (dict "root" $ "name" $id "component" "app") }}
-{{- $image := $app.image | default (get $.Values.images ($app.build | default "")) }}
 
 {{- $annotations := deepCopy $app.annotations }}
 {{- $_ := set $annotations "dapr.io/enabled" "true" }}
@@ -39,10 +39,7 @@
 {{- end }}
 {{- end }}
 
-{{- $pod := mergeOverwrite (dict "enableServiceLinks" false) (deepCopy ($app.pod | default dict)) }}
-{{- if and $.Values.architecture (not $app.image) }}
-{{- $pod = merge $pod (dict "nodeSelector" (dict "kubernetes.io/arch" $.Values.architecture)) }}
-{{- end }}
+{{- $pod := include "appPod" (dict "root" $ "app" $app) | fromJson }}
 {{- /* This volume is always mounted, because a new Component reaches the old pods too. */}}
 {{- $files := dict "name" "secret-files" "secret" (dict "secretName" (printf "%s-files" $.Release.Name) "optional" true) }}
 {{- $_ := set $pod "volumes" (append ($pod.volumes | default list) $files) }}
@@ -84,41 +81,7 @@ spec:
       {{- include "waitFor" (dict "root" $ "name" "redis" "server" $.Values.redis "test" (printf "timeout 2 redis-cli -h %s-redis ping" $.Release.Name)) | nindent 6 }}
       {{- end }}
       containers:
-      - name: app
-        image: {{ required (printf "the app %s has no image: set images.%s" $id ($app.build | default "NAME")) $image | toJson }}
-        {{- with $app.imagePullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-        {{- with $app.workingDir }}
-        workingDir: {{ toJson . }}
-        {{- end }}
-        {{- /* Kubernetes expands $(NAME) and $$ in commands and variables, and a run file does not. */}}
-        {{- with $app.command }}
-        command: {{ toJson . | replace "$" "$$" }}
-        {{- end }}
-        env:
-        {{- range $name, $value := mergeOverwrite $env $app.env }}
-        - {name: {{ toJson $name }}, value: {{ toString $value | replace "$" "$$" | toJson }}}
-        {{- end }}
-        {{- with $app.database }}
-        {{- include "databaseLogin" (dict "root" $ "database" . "variable" "DATABASE_URL") | fromJsonArray | toYaml | nindent 8 }}
-        {{- end }}
-        {{- $tokenSecret := get $annotations "dapr.io/app-token-secret" }}
-        {{- if and $tokenSecret (not (hasKey $app.env "APP_API_TOKEN")) }}
-        - {name: APP_API_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson $tokenSecret }}, key: token}}}
-        {{- end }}
-        envFrom:
-        - secretRef: {name: {{ printf "%s-env-%s" $.Release.Name $id | toJson }}, optional: true}
-        {{- with $app.envSecret }}
-        - secretRef: {name: {{ toJson . }}}
-        {{- end }}
-        {{- /* Kubernetes would read a null as the amount 0. */}}
-        {{- range $amounts := pick ($app.resources | default dict) "requests" "limits" }}
-        {{- range $name, $amount := $amounts }}{{ if kindIs "invalid" $amount }}{{ $_ := unset $amounts $name }}{{ end }}{{ end }}
-        {{- end }}
-        resources: {{ toJson $app.resources }}
-        securityContext: {{ toJson $app.securityContext }}
-        terminationMessagePolicy: FallbackToLogsOnError
+      {{- include "appContainer" (dict "root" $ "id" $id "app" $app "env" $env "tokenSecret" (get $annotations "dapr.io/app-token-secret")) | nindent 6 }}
         {{- include "probes" $app | trim | nindent 8 }}
         {{- if and $app.drainSeconds (semverCompare ">=1.30.0-0" $.Capabilities.KubeVersion.Version) }}
         lifecycle: {preStop: {sleep: {seconds: {{ int $app.drainSeconds }}}}}

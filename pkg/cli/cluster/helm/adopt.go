@@ -1,0 +1,12 @@
+package helm
+
+import (
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// MarkAsOwned gives an object the label and the annotations with which the next revision of a release adopts it.
+func MarkAsOwned(o *unstructured.Unstructured, release, namespace string) {
+	o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{"app.kubernetes.io/managed-by": "Helm"}))
+	o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{"meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": namespace}))
+}
