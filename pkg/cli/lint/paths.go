@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
@@ -93,7 +93,7 @@ func pathProblem(p pathsetting.Path, u use, file string) string {
 	if p.Need == pathsetting.Nothing || path == "" || hasTemplate.MatchString(path) {
 		return ""
 	}
-	if u.inProject && filepath.Join(u.dir, path) == project.DataDir(u.dir) { // "dapr run" creates it
+	if u.inProject && filepath.Join(u.dir, path) == runfile.DataDir(u.dir) { // "dapr run" creates it
 		return ""
 	}
 	full := path

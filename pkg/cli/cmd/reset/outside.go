@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/protocol/localbroker"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -61,7 +60,7 @@ func isOutside(c *resource.Component, projectDir string) bool {
 			if !filepath.IsAbs(path.Name) {
 				path.Name = filepath.Join(projectDir, path.Name)
 			}
-			if rest, err := filepath.Rel(project.DataDir(projectDir), path.Name); err == nil && filepath.IsLocal(rest) {
+			if rest, err := filepath.Rel(runfile.DataDir(projectDir), path.Name); err == nil && filepath.IsLocal(rest) {
 				return false
 			}
 		}

@@ -18,6 +18,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 // kinds is what a reset deletes.
@@ -40,9 +42,9 @@ func NewCmdReset(f *cmdutil.Factory) *cobra.Command {
 		Long: `Delete the ` + kinds + ` of a project, whose apps must
 be stopped. A project has a run file with "isolated: true", as "dapr new" writes it.
 
-The command empties the directory .dapr/project, and the project's namespace in the local
-broker and scheduler. It warns of components that keep their data elsewhere. Secrets, logs
-and traces stay.`,
+The command empties the directory .dapr/project, which also has the apps' databases, and the
+project's namespace in the local broker and scheduler. It warns of components and databases
+that keep their data elsewhere. Secrets, logs and traces stay.`,
 		Example: `  # Empty the project that this directory belongs to
   dapr reset
 
@@ -78,6 +80,7 @@ func (opts *options) run(ctx context.Context) error {
 	for _, c := range outsideComponents(l, file) {
 		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "The component %s keeps its data outside the project, so it is not emptied", c)
 	}
+	opts.nameDatabases(file)
 	if !opts.yes {
 		if err := opts.confirm(p); err != nil {
 			return err
@@ -115,6 +118,21 @@ func (opts *options) readRunFile() (*runfile.File, error) {
 		return nil, fmt.Errorf(`nothing was deleted: %s lacks "isolated: true", so its apps share their data with others; "dapr uninstall --all" deletes that of all apps`, file.Path)
 	}
 	return file, nil
+}
+
+// nameDatabases says for each app with a database whether the reset deletes it.
+func (opts *options) nameDatabases(file *runfile.File) {
+	apps, _ := file.WithoutReplicas()
+	for _, app := range apps {
+		app.Inherit(opts.Env)
+		switch {
+		case app.Database != app.AppID:
+		case environ.Get(app.Env, runner.DatabaseVariable) != "":
+			opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "The database in %s of %s is outside the project, so it is not emptied", runner.DatabaseVariable, app.AppID)
+		default:
+			opts.Status.Info("The reset includes the database of %s", app.AppID)
+		}
+	}
 }
 
 func checkStopped(l layout.Layout, p project.Project, file *runfile.File) error {

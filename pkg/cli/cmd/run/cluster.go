@@ -22,7 +22,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
 
 const (
@@ -67,6 +69,11 @@ func clusterRun(ctx context.Context, opts *runOptions) (err error) {
 	}
 	if _, replicated := file.WithoutReplicas(); len(replicated) > 0 {
 		return fmt.Errorf(`the run file lists %s several times, which works only on this machine: keep one entry, and add pods with "kubectl scale"`, replicated[0])
+	}
+	for _, app := range file.Apps {
+		if app.Database != "" && environ.Get(app.Env, runner.DatabaseVariable) == "" {
+			return fmt.Errorf(`the app %s needs a database, which only "dapr deploy" creates in a cluster: use that, or give the app %s under env`, app.AppID, runner.DatabaseVariable)
+		}
 	}
 	cluster, err := opts.Cluster()
 	if err != nil {

@@ -155,6 +155,10 @@ func (e *environment) isolateApp(app *runner.RunOptions, res *resources) error {
 	if mocked {
 		app.AppPort = 0
 		app.FreeAppPort = false
+		app.Database = ""
+	}
+	if app.Database != "" && environ.Get(app.Env, runner.DatabaseVariable) != "" {
+		res.otherReal = append(res.otherReal, runner.DatabaseVariable+" of "+app.AppID+" (database)")
 	}
 	// A mock never completes, so an app that waited for that would never start.
 	app.DependsOn = maps.Clone(app.DependsOn)
@@ -180,6 +184,7 @@ func (e *environment) overrideRunOptions(app *runner.RunOptions) {
 	app.LogFolder = ""
 	app.AppLog = runner.ToBoth
 	app.SidecarLog = runner.ToFile
+	app.DatabaseDir = filepath.Join(e.directory, "postgres")
 	app.Watch = nil
 	app.Steps = slices.Clone(app.Steps)
 	for i := range app.Steps {

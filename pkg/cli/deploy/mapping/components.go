@@ -39,6 +39,10 @@ func (r *resources) mapComponent(u *used, c *resource.Component) bool {
 		u.place = r.movePostgres(c)
 	case isRisky && u.isDefault:
 		return false
+	case isRisky && (typ == "search.sqlite" || typ == "vector.sqlite"):
+		u.place = r.replaceIndex(c, u.dir)
+	case isRisky && typ == "binarystore.localstorage":
+		r.refuseLocalFiles(c)
 	case isRisky:
 		r.refuse("%s: the Component %s %s, or --set components.%s.podLocalData=true", c.Source, c.Name(), risk, escapeKey(c.Name()))
 	case typ == fileSecrets:

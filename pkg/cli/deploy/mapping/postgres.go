@@ -18,15 +18,20 @@ const maxStoreName = 24
 
 // replaceSQLite gives each store its own tables in the project's PostgreSQL, as each has its own file on this machine.
 func (r *resources) replaceSQLite(c *resource.Component, dir string) place {
+	at := placeOfFile(c, dir, "the table "+cmp.Or(c.Literal("tableName"), "state")+" of ")
+	r.retype(c, "state.postgresql", "v2", "connectionString", "url", "tableName", "metadataTableName", "busyTimeout", "disableWAL")
+	setDefault(c, "tablePrefix", tablePrefixOf(c.Name()))
+	return at
+}
+
+// placeOfFile returns the place of an SQLite store that moves to PostgreSQL. part names what it uses of its file.
+func placeOfFile(c *resource.Component, dir, part string) place {
 	file, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(c.Literal("connectionString"), c.Literal("url")), "file:"), "?")
-	table := "the table " + cmp.Or(c.Literal("tableName"), "state") + " of "
-	written := table + file
+	written := part + file
 	if !filepath.IsAbs(file) {
 		file = filepath.Join(dir, file)
 	}
-	r.retype(c, "state.postgresql", "v2", "connectionString", "url", "tableName", "metadataTableName", "busyTimeout", "disableWAL")
-	setDefault(c, "tablePrefix", tablePrefixOf(c.Name()))
-	return place{server: onPostgres, origin: table + file, written: written}
+	return place{server: onPostgres, origin: part + file, written: written}
 }
 
 // tablePrefixOf must never change, because deployed projects have their data in these tables.
@@ -47,7 +52,7 @@ func (r *resources) movePostgres(c *resource.Component) place {
 	host := cmp.Or(connection["hostaddr"], connection["host"])
 	isLocal := namesThisMachine(host) || strings.HasPrefix(host, "/") // the latter is the directory of a socket
 	// The bundled server has neither the extension for vectors, nor the table and trigger of a configuration store.
-	needsMore := categoryOf(c) == "vector" || categoryOf(c) == "configuration"
+	needsMore := categoryOf(c) == "vector" && !r.mayHaveVectors() || categoryOf(c) == "configuration"
 	if isGiven || !isLocal || needsMore && r.options.Given.Postgres.Own() == "" {
 		return place{}
 	}

@@ -37,7 +37,7 @@ type Data struct {
 	Origin string `json:"origin,omitempty"`
 }
 
-// Store is a state store, a lock store or a broker.
+// Store is a state store, a lock store, a broker, or a search or vector store in the project's PostgreSQL.
 type Store struct {
 	Name string `json:"name"`
 	// Apps has the IDs of those that load it.
@@ -90,8 +90,10 @@ func DataOfRevision(name string, values projectchart.Values, objects []*unstruct
 func (d *Data) add(c *resource.Component) {
 	typ := catalog.Canonical(c.Spec.Type)
 	category, driver, _ := strings.Cut(typ, ".")
+	inPostgres := slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == projectchart.PostgresVariable })
 	holdsData := slices.Contains([]string{"state", "lock", "pubsub"}, category) && driver != "in-memory"
-	if !holdsData {
+	isIndex := inPostgres && (category == "search" || category == "vector")
+	if !holdsData && !isIndex {
 		return
 	}
 	s := Store{Name: c.Name(), Apps: c.Scopes, Place: map[string]string{"type": typ}}
@@ -116,7 +118,7 @@ func (d *Data) add(c *resource.Component) {
 		delete(s.Place, "redisDB")
 	}
 	s.Actors = kitstrings.IsTruthy(c.Literal("actorStateStore"))
-	s.InPostgres = slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == projectchart.PostgresVariable })
+	s.InPostgres = inPostgres
 	if s.InPostgres && s.Place["database"] == "postgres" { // It is the default of the bundled server's superuser.
 		delete(s.Place, "database")
 	}

@@ -101,7 +101,7 @@ func (p *planner) howToCarry(old Store) string {
 		return fmt.Sprintf("A renamed store keeps its tables if each export gets: --set components.%s.settings.tablePrefix=%s", p.successor(), namespaceHash.ReplaceAllString(prefix, ""))
 	case canKeepTables:
 		return fmt.Sprintf("A renamed store keeps its tables if you add once: --set postgres.tablePrefixes.%s=%s", p.successor(), prefix)
-	case p.Cluster == nil:
+	case p.Cluster == nil, !old.is("state"):
 		return "Undo that change, or copy the data to its new place with the server's own tools, and add --leave-data"
 	case !exists:
 		return p.howToMove(p.Namespace) + ". Give the import --rename-store " + old.Name + "=" + p.successor()

@@ -51,7 +51,7 @@ func TestAnAppThatMustCompleteBecomesAJob(t *testing.T) {
 	require.Len(t, p.Migrations, 2)
 	assert.Equal(t, []string{"tables", "seed"}, []string{p.Migrations[0].Name, p.Migrations[1].Name})
 	assert.Equal(t, []string{"billing", "orders"}, p.Data.Apps)
-	assert.NotContains(t, p.Manifest, "tables", "no Deployment, scope or access rule names a migration")
+	assert.NotContains(t, p.Manifest, "seed", "no Deployment, scope or access rule names a migration")
 
 	job := p.Migrations[0].Spec
 	assert.Zero(t, *job.BackoffLimit)

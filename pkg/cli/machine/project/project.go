@@ -1,5 +1,5 @@
 // Package project keeps the data of an isolated run file apart from that of other apps on this machine. A project is the
-// directory of such a file. Its stores are files in DataDir, and its namespace separates its jobs, events and actors in
+// directory of such a file. Its stores are files in runfile.DataDir, and its namespace separates its jobs, events and actors in
 // the local service.
 package project
 
@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
@@ -42,13 +43,9 @@ type Project struct {
 	Namespace string `json:"namespace"`
 	// Dir is the absolute path of the project.
 	Dir string `json:"-"`
-	// CopiedFrom is the project from which the files in DataDir were copied, or "".
+	// CopiedFrom is the project from which the files in runfile.DataDir were copied, or "".
 	CopiedFrom string `json:"copiedFrom,omitempty"`
 }
-
-// DataDir returns the directory for the stores of the project in dir. It is not .dapr/data, which has the data of all
-// other apps if the project is the home directory.
-func DataDir(dir string) string { return filepath.Join(dir, layout.FolderName, "project") }
 
 func recordPath(dir string) string { return filepath.Join(dir, layout.FolderName, "project.json") }
 
@@ -58,7 +55,7 @@ func ownerPath(l layout.Layout, namespace string) string {
 }
 
 // Open returns the project in an absolute directory. On first use, it chooses a namespace that begins with the name, and
-// creates DataDir.
+// creates runfile.DataDir.
 func Open(l layout.Layout, dir, name string) (Project, error) {
 	p, err := open(l, dir, name)
 	if err != nil {
@@ -68,7 +65,7 @@ func Open(l layout.Layout, dir, name string) (Project, error) {
 }
 
 func open(l layout.Layout, dir, name string) (p Project, err error) {
-	if err := atomicfile.MakeDirectory(DataDir(dir), 0o700); err != nil {
+	if err := atomicfile.MakeDirectory(runfile.DataDir(dir), 0o700); err != nil {
 		return p, err
 	}
 	release, err := filelock.Acquire(ownerPath(l, ".lock"))
@@ -103,7 +100,7 @@ func open(l layout.Layout, dir, name string) (p Project, err error) {
 // create gives a project a new namespace. original is the project that it is a copy of, or "".
 func create(l layout.Layout, dir, name, original string) (Project, error) {
 	p := Project{Dir: dir, Namespace: newNamespace(name, dir)}
-	if files, _ := os.ReadDir(DataDir(dir)); len(files) > 0 {
+	if files, _ := os.ReadDir(runfile.DataDir(dir)); len(files) > 0 {
 		p.CopiedFrom = original
 	}
 	if err := p.claim(l); err != nil {
@@ -170,9 +167,9 @@ func (p Project) write() error {
 // Variable returns the environment variable that puts a sidecar into the project's namespace.
 func (p Project) Variable() string { return "NAMESPACE=" + p.Namespace }
 
-// RemoveFiles deletes DataDir. The namespace stays, because a dashboard or "dapr mcp" may be showing it.
+// RemoveFiles deletes runfile.DataDir. The namespace stays, because a dashboard or "dapr mcp" may be showing it.
 func (p Project) RemoveFiles() error {
-	if err := os.RemoveAll(DataDir(p.Dir)); err != nil {
+	if err := os.RemoveAll(runfile.DataDir(p.Dir)); err != nil {
 		return err
 	}
 	p.CopiedFrom = ""

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/project"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
 )
 
 func open(t *testing.T, l layout.Layout, dir string) project.Project {
@@ -62,7 +63,7 @@ func TestAMoveKeepsTheNamespaceAndACopyDoesNot(t *testing.T) {
 	l := layout.Layout{Root: t.TempDir()}
 	t.Chdir(t.TempDir())
 	first := open(t, l, "first")
-	write(t, filepath.Join(project.DataDir("first"), "statestore.db"), "orders")
+	write(t, filepath.Join(runfile.DataDir("first"), "statestore.db"), "orders")
 	require.NoError(t, os.Rename("first", "moved"))
 	require.NoError(t, os.CopyFS("copy", os.DirFS("moved")))
 	assert.NotEqual(t, first.Namespace, open(t, l, "first").Namespace, "a new project in the old place")
@@ -73,8 +74,8 @@ func TestAMoveKeepsTheNamespaceAndACopyDoesNot(t *testing.T) {
 	assert.Equal(t, "moved", open(t, l, "copy").CopiedFrom)
 
 	require.NoError(t, copied.RemoveFiles())
-	assert.NoFileExists(t, filepath.Join(project.DataDir("copy"), "statestore.db"))
-	assert.FileExists(t, filepath.Join(project.DataDir("moved"), "statestore.db"))
+	assert.NoFileExists(t, filepath.Join(runfile.DataDir("copy"), "statestore.db"))
+	assert.FileExists(t, filepath.Join(runfile.DataDir("moved"), "statestore.db"))
 	assert.Empty(t, open(t, l, "copy").CopiedFrom)
 	assert.Equal(t, copied.Namespace, open(t, l, "copy").Namespace)
 }

@@ -3,10 +3,19 @@ package runfile
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
+	"github.com/hyperdapr/dapr/pkg/system/environ"
 )
+
+// DataDir returns the directory for the stores and the databases of the project in dir. It is not .dapr/data, which has the data of all
+// other apps if the project is the home directory.
+func DataDir(dir string) string { return filepath.Join(dir, layout.FolderName, "project") }
 
 // database is the field that gives an app a database. It is written as true, or as the ID of an app that has true.
 type database struct {
@@ -47,6 +56,19 @@ func (r *reader) checkDatabases(apps []App) {
 			r.Problem(field, `there is no app %s in this file: write true, or the ID of an app that has "database: true"`, app.Database)
 		case apps[owner].Database != app.Database:
 			r.Problem(field, `the app %s has no database of its own: give it "database: true"`, app.Database)
+		}
+	}
+}
+
+// shareDatabaseURLs gives an app the URL that the file has for the owner of its database, unless it has one itself.
+func shareDatabaseURLs(apps []App) {
+	urls := make(map[string]string)
+	for _, app := range apps {
+		urls[app.AppID] = environ.Get(app.Env, runner.DatabaseVariable)
+	}
+	for i, app := range apps {
+		if url := urls[app.Database]; url != "" && app.Database != "" && urls[app.AppID] == "" {
+			apps[i].Env = append(apps[i].Env, runner.DatabaseVariable+"="+url)
 		}
 	}
 }

@@ -164,6 +164,9 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		app := r.app(field, dir, fields, content.Common)
 		app.SidecarDir = file.ProjectDir
 		app.Steps = steps
+		if app.Database != "" {
+			app.DatabaseDir = filepath.Join(DataDir(dir), "postgres")
+		}
 		app.FileVariables = notWritten(app.Env, fields.Env, commonEnv)
 		if check != nil && app.Dir != "" {
 			r.Add(field, check(&app))
@@ -172,6 +175,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	}
 	r.checkReplicas(name, file.Apps, content.Apps)
 	r.checkDatabases(file.Apps)
+	shareDatabaseURLs(file.Apps)
 	r.distinct(file.Apps, check != nil)
 	r.oneTerminal(file.Apps)
 	r.unusedResources(name, content.Common.ResourcesPaths, file.Apps)

@@ -131,6 +131,9 @@ func (o *RunOptions) appEnv(p ports) []string {
 	if p.metrics > 0 {
 		env = append(env, "DAPR_METRICS_PORT="+strconv.Itoa(p.metrics))
 	}
+	if o.databaseURL != "" {
+		env = append(env, DatabaseVariable+"="+o.databaseURL)
+	}
 	if o.AppChannelAddress != "" {
 		env = append(env, "APP_CHANNEL_ADDRESS="+o.AppChannelAddress)
 	}

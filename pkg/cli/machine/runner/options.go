@@ -114,6 +114,8 @@ type RunOptions struct {
 	DependsOn map[string]Stage
 	// Database is the ID of the app whose PostgreSQL database this one gets as DatabaseVariable, or "" for none.
 	Database string
+	// DatabaseDir has the data of those databases for which Env has no URL. It is required with Database.
+	DatabaseDir string
 	// Steps must succeed before the app starts. The apps of a run file have the same steps, which run once for all.
 	Steps []Step
 
@@ -121,6 +123,8 @@ type RunOptions struct {
 	Isolation Isolation
 
 	replica replica
+	// databaseURL leads to the server that the run has opened for Database, or is "".
+	databaseURL string
 	// components are those that the app uses.
 	components []*resource.Component
 	// ignore has the parsed patterns of WatchIgnore.

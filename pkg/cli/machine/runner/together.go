@@ -126,13 +126,16 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		t.endPreparation = append(t.endPreparation, t.announceSteps(&apps[i]))
 		defer t.endPreparation[i]()
 	}
-	stopSteps, err := t.startSteps(apps)
-	if err != nil && requestOf(t.stopCtx) != nil {
-		t.announceStop()
-		return nil
-	}
+	apps, closeDatabases, err := t.openDatabases(apps)
+	defer closeDatabases()
 	if err != nil {
-		t.keepFailedStep(apps, err)
+		return t.unlessStopped(err)
+	}
+	stopSteps, err := t.startSteps(apps)
+	if err != nil {
+		if err = t.unlessStopped(err); err != nil {
+			t.keepFailedStep(apps, err)
+		}
 		return err
 	}
 	defer stopSteps()
@@ -164,6 +167,15 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	if t.keepsCrashes && request == nil {
 		t.keepCrashes()
 	}
+	return nil
+}
+
+// unlessStopped returns the error of what prepares the apps, or nil if a request to stop has caused it.
+func (t *together) unlessStopped(err error) error {
+	if requestOf(t.stopCtx) == nil {
+		return err
+	}
+	t.announceStop()
 	return nil
 }
 
