@@ -134,7 +134,8 @@ func (p *Project) otherProgramIn(b Build, app runfile.App) string {
 	for _, other := range p.apps {
 		isSame := other.Dir == app.Dir && slices.Equal(other.Command, app.Command)
 		isOnlyMigration := p.isMigration(other.AppID) && !p.isMigration(app.AppID) // The image's command stays that of app.
-		if isSame || isOnlyMigration || other.Image != "" || other.AppID == app.AppID || len(other.Command) == 0 {
+		isUnknown := len(other.Command) == 0 && !p.isMigration(app.AppID)
+		if isSame || isOnlyMigration || isUnknown || other.Image != "" || other.AppID == app.AppID {
 			continue
 		}
 		if found := p.findDockerfile(other); found != nil && found.isForApp && found.equals(b) {

@@ -144,3 +144,13 @@ func TestTheUsersServerNeedsTheURLOfEachDatabase(t *testing.T) {
 	source := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "managed"}, Key: "database-billing"}
 	assert.Contains(t, pod.Containers[0].Env, corev1.EnvVar{Name: "DATABASE_URL", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: source}})
 }
+
+func TestARenamedSearchStoreKeepsItsTables(t *testing.T) {
+	named := func(name, set string) version {
+		return version{files: files{"resources/search.yaml": component(name, "search.sqlite", is("connectionString", "search.db"))}, set: set}
+	}
+	last := mustPlan(t, named("docs", "").facts(t))
+	_, err := plan.Of(t.Context(), named("texts", "").after(t, last))
+	assert.ErrorContains(t, err, "--set postgres.tablePrefixes.NEW=dapr_docs_")
+	mustPlan(t, named("texts", "postgres.tablePrefixes.texts=dapr_docs_").after(t, last))
+}

@@ -46,8 +46,11 @@ func findPrograms(env []string, dataDir string) (string, error) {
 	if path, _, err := lookpath.Find("", env, "postgres"); err == nil {
 		candidates = append(candidates, filepath.Dir(path))
 	}
-	candidates = append(candidates, installed(env, anyVersion)...)
-	for _, dir := range candidates {
+	return firstWithPrograms(append(candidates, installed(env, anyVersion)...))
+}
+
+func firstWithPrograms(dirs []string) (string, error) {
+	for _, dir := range dirs {
 		if layout.Exists(program(dir, "postgres")) && layout.Exists(program(dir, "initdb")) { // A client's package lacks them.
 			return dir, nil
 		}

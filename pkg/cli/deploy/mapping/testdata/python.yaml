@@ -41,6 +41,7 @@ kind: NetworkPolicy
 metadata:
   name: shop-postgres
   labels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"postgres"}
+  annotations: {argocd.argoproj.io/sync-wave: "-1000"}
 spec:
   podSelector:
     matchLabels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"postgres"}
@@ -56,6 +57,7 @@ kind: NetworkPolicy
 metadata:
   name: shop-redis
   labels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"redis"}
+  annotations: {argocd.argoproj.io/sync-wave: "-1000"}
 spec:
   podSelector:
     matchLabels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"redis"}
@@ -71,6 +73,7 @@ kind: Service
 metadata:
   name: shop-postgres
   labels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"postgres"}
+  annotations: {argocd.argoproj.io/sync-wave: "-1000"}
 spec:
   selector: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"postgres"}
   ports: [{name: postgres, port: 5432}]
@@ -82,6 +85,7 @@ kind: Service
 metadata:
   name: shop-redis
   labels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"redis"}
+  annotations: {argocd.argoproj.io/sync-wave: "-1000"}
 spec:
   selector: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"redis"}
   ports: [{name: redis, port: 6379}]
@@ -265,6 +269,7 @@ kind: StatefulSet
 metadata:
   name: shop-postgres
   labels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"postgres"}
+  annotations: {argocd.argoproj.io/sync-wave: "-1000"}
 spec:
   serviceName: shop-postgres
   selector:
@@ -311,6 +316,7 @@ kind: StatefulSet
 metadata:
   name: shop-redis
   labels: {"app.kubernetes.io/component":"server","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"redis"}
+  annotations: {argocd.argoproj.io/sync-wave: "-1000"}
 spec:
   serviceName: shop-redis
   selector:
