@@ -15,7 +15,7 @@ func resolveTarget(cmd *cobra.Command, args []string, f *cmdutil.Factory) error 
 	f.OpenEnvironment = func(ctx context.Context, name string) (*environment.Environment, error) {
 		return openEnvironment(ctx, cmd, args, f, name)
 	}
-	if isPromote(cmd) {
+	if isPromote(cmd) && len(args) == 2 {
 		if isTyped(cmd, cmdutil.EnvironmentFlag) {
 			return cmdutil.FlagErrorf("the arguments name both environments: leave out --environment")
 		}
