@@ -114,7 +114,7 @@ func (opts *options) promote(ctx context.Context, promotion *plan.Promotion) err
 	case err != nil:
 		return err
 	case !result.Changed:
-		return opts.Done(opts.output, result, "%s has the images of %s already", to.Name, from.Name)
+		return opts.Done(opts.output, result, "%s is up to date with %s", to.Name, from.Name)
 	case opts.dryRun:
 		return opts.Done(opts.output, result, "This was a dry run, which has changed nothing and replayed no workflow")
 	}

@@ -52,5 +52,5 @@ func (opts *options) rollback(ctx context.Context) error {
 		return err
 	}
 	commit := withCommit(projectchart.Provenance{Commit: restored.Commit, Dirty: restored.Dirty})
-	return opts.Done(opts.output, restored, "Rolled %s back to revision %d%s. No migration was undone", name, restored.Revision, commit)
+	return opts.Done(opts.output, restored, "Rolled %s back to revision %d%s. A migration that has run since is not undone", name, restored.Revision, commit)
 }

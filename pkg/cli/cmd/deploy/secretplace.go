@@ -28,7 +28,11 @@ type secretPlace struct {
 func (p secretPlace) changeOf(key string, facts plan.Facts) (plan.SecretChange, error) {
 	change := plan.SecretChange{Key: key, AppID: p.appID, UsedBy: p.usedBy}
 	apps := slices.Sorted(maps.Keys(facts.Project.Values.Apps))
-	for _, appID := range append(strings.Fields(p.appID), p.usedBy...) {
+	named := p.usedBy
+	if p.appID != "" {
+		named = []string{p.appID}
+	}
+	for _, appID := range named {
 		if !slices.Contains(apps, appID) {
 			return change, cmdutil.FlagErrorf("the project has no app %q, but only %s%s", appID, strings.Join(apps, ", "), nearest.Hint(appID, apps))
 		}

@@ -118,7 +118,7 @@ func rollbackQuestion(current, target revision) string {
 		}
 		return text
 	}
-	question := "No migration is undone, and the data and the secrets stay as they are. "
+	question := "A migration is not undone, and the data and the secrets stay as they are. "
 	dropped := slices.DeleteFunc(slices.Clone(current.values.Overrides), func(value string) bool { return slices.Contains(target.values.Overrides, value) })
 	if len(dropped) > 0 {
 		question += "These values return to their defaults: " + strings.Join(dropped, ", ") + ". "

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/podcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/system/panics"
 )
 
 // Status is the state of a release. Its JSON form is a part of the output of "dapr status -e".
@@ -73,7 +73,7 @@ func (s *snapshot) current() revision { return s.history[len(s.history)-1] }
 // snapshot sends all its requests at once, and takes no lock.
 func (r *Release) snapshot(ctx context.Context) (*snapshot, error) {
 	s := &snapshot{lock: &lock{Release: r}}
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := panics.WithContext(ctx)
 	group.Go(func() (err error) {
 		s.history, err = r.history(ctx)
 		return err
