@@ -42,8 +42,8 @@ func busy(err error) error {
 	return err
 }
 
-// historyKept is the number of revisions kept for rollbacks.
-const historyKept = 10
+// HistoryKept is the number of revisions kept for rollbacks.
+const HistoryKept = 10
 
 // Runner manages the releases of one namespace. Calls return when the cluster has
 // accepted the objects, not when pods are ready. Errors about values have the type
@@ -73,6 +73,8 @@ type Runner interface {
 	// Amend replaces the Values and the AppVersion of the newest revision, and creates none. The values must render the
 	// same objects.
 	Amend(ctx context.Context, r Request) error
+	// Forget removes an earlier revision from the history.
+	Forget(ctx context.Context, name string, revision int) error
 }
 
 // Request describes an installation or upgrade.
@@ -280,7 +282,7 @@ func (c *Client) upgrade(ctx context.Context, r Request, plan bool) (*Release, e
 	upgrade.SkipCRDs = true
 	upgrade.ResetValues = true // the request has all values
 	upgrade.CleanupOnFail = true
-	upgrade.MaxHistory = historyKept
+	upgrade.MaxHistory = HistoryKept
 	if plan {
 		upgrade.DryRunStrategy = action.DryRunServer
 	}
@@ -298,7 +300,7 @@ func (c *Client) Rollback(_ context.Context, name string, revision int, timeout 
 	rollback.Timeout = timeout
 	rollback.ServerSideApply = serverAppliesLater
 	rollback.WaitStrategy = kube.HookOnlyStrategy
-	rollback.MaxHistory = historyKept
+	rollback.MaxHistory = HistoryKept
 	// CleanupOnFail stays off: it would delete the objects restored so far, and hide
 	// the first error.
 	return noRelease(rollback.Run(name))
@@ -372,6 +374,14 @@ func (c *Client) Amend(_ context.Context, r Request) error {
 	last.Chart.Metadata.AppVersion = cmp.Or(r.AppVersion, last.Chart.Metadata.AppVersion)
 	if err := c.config.Releases.Update(last); err != nil {
 		return fmt.Errorf("update the record of the release: %w", err)
+	}
+	return nil
+}
+
+// Forget implements Runner.
+func (c *Client) Forget(_ context.Context, name string, revision int) error {
+	if _, err := c.config.Releases.Delete(name, revision); err != nil {
+		return fmt.Errorf("remove revision %d from the history: %w", revision, err)
 	}
 	return nil
 }

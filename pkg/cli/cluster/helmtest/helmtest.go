@@ -5,6 +5,7 @@ package helmtest
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
@@ -66,11 +67,19 @@ func (r *Runner) render(ctx context.Context, request helm.Request) (*helm.Releas
 	if err != nil {
 		return nil, err
 	}
-	made.Revision = len(r.Releases) + 1
+	made.Revision = r.next()
 	made.Updated = r.Now()
 	made.Values = request.Values.Clone()
 	made.Description = request.Description
 	return made, nil
+}
+
+// next returns the number of the next revision.
+func (r *Runner) next() int {
+	if len(r.Releases) == 0 {
+		return 1
+	}
+	return r.Releases[len(r.Releases)-1].Revision + 1
 }
 
 // add makes a revision the one that is deployed.
@@ -93,7 +102,7 @@ func (r *Runner) Rollback(_ context.Context, name string, revision int, _ time.D
 	for _, old := range r.Releases {
 		if old.Name == name && old.Revision == revision {
 			again := *old
-			again.Revision = len(r.Releases) + 1
+			again.Revision = r.next()
 			r.add(&again)
 			return nil
 		}
@@ -151,4 +160,11 @@ func (r *Runner) Amend(ctx context.Context, request helm.Request) error {
 		last.Values = request.Values.Clone()
 	}
 	return err
+}
+
+// Forget implements helm.Runner.
+func (r *Runner) Forget(_ context.Context, _ string, revision int) error {
+	r.Calls = append(r.Calls, fmt.Sprintf("Forget %d", revision))
+	r.Releases = slices.DeleteFunc(r.Releases, func(old *helm.Release) bool { return old.Revision == revision })
+	return nil
 }

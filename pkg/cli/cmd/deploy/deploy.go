@@ -172,6 +172,7 @@ func (opts *options) run(ctx context.Context) error {
 	if err := opts.writeEdits(facts.Project); err != nil {
 		return err
 	}
+	facts.Provenance.Files = facts.Project.Checksums(in.file) // The edits may have added a Dockerfile.
 	d, err := opts.deploymentOf(ctx, in, facts, "Deploying")
 	if err != nil {
 		return err

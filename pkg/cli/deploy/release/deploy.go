@@ -307,6 +307,11 @@ func (d *Deployment) apply(ctx context.Context, l *lock, current *helm.Release) 
 	if err != nil {
 		return err
 	}
+	if current != nil {
+		if err := l.makeRoom(ctx); err != nil {
+			return errors.Join(err, d.undoUpload(ctx))
+		}
+	}
 	change, title, revision := d.helm.Install, "Installing the release ", 1
 	if current != nil {
 		change, title, revision = d.helm.Upgrade, "Upgrading the release ", current.Revision+1

@@ -211,6 +211,7 @@ func (c *fakeCluster) Install(ctx context.Context, r helm.Request) (*helm.Releas
 
 func (c *fakeCluster) Upgrade(ctx context.Context, r helm.Request) (*helm.Release, error) {
 	defer c.rollOut()
+	c.Releases = c.Releases[max(0, len(c.Releases)-helm.HistoryKept+1):]
 	return c.Runner.Upgrade(ctx, r)
 }
 

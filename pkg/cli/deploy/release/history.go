@@ -87,6 +87,24 @@ func (l *lock) resultOf(r revision) Result {
 	return Healthy
 }
 
+// makeRoom keeps changed secrets from pushing the earlier releases out of Helm's history, which drops its oldest revision
+// when it is full. It drops the oldest change of a secret instead, which is only a copy of another revision.
+func (l *lock) makeRoom(ctx context.Context) error {
+	history, err := l.history(ctx)
+	if err != nil || len(history) < helm.HistoryKept {
+		return err
+	}
+	for _, r := range history[:len(history)-1] {
+		hasOriginal := slices.ContainsFunc(history, func(other revision) bool {
+			return other.Revision < r.Revision && other.since() == r.since() && l.resultOf(other) == Healthy
+		})
+		if r.action() == projectchart.ChangeSecret && hasOriginal && r.Revision != l.readyRevision {
+			return l.helm.Forget(ctx, l.Name, r.Revision)
+		}
+	}
+	return nil
+}
+
 // numberRevision gives the provenance the number of the revision that follows current, which may be nil.
 func (d *Deployment) numberRevision(current *helm.Release) {
 	provenance := &d.Facts.Provenance

@@ -138,6 +138,21 @@ func TestEachRollbackGoesFurtherBack(t *testing.T) {
 	require.Equal(t, []string{"6 healthy a Rollback to 1", "5 healthy b Rollback to 2", "4 healthy c Change of the secret stripe of the store secrets"}, resultsOf(c.status())[:3])
 }
 
+func TestChangedSecretsLeaveTheEarlierReleaseInTheHistory(t *testing.T) {
+	t.Parallel()
+	c := newFakeCluster(t)
+	registry := newRegistry(t)
+	c.deploy(pushImage(t, registry, "a"), "a")
+	c.deploy(pushImage(t, registry, "b"), "b")
+	for i := range helm.HistoryKept {
+		_, err := c.changeSecret(plan.SecretChange{Key: "stripe", Value: new(fmt.Sprint(i))})
+		require.NoError(t, err)
+	}
+	restored, err := c.command().Rollback(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, "a", restored.Commit)
+}
+
 func TestTheTargetOfARollback(t *testing.T) {
 	// A revision is its image, the first revision of its version or 0 for the previous release, and its result.
 	for history, want := range map[string]int{
