@@ -175,6 +175,9 @@ func checkEmptyList(t *testing.T, p *person, path string, isArray bool) {
 		p.cluster = fakeCluster(nil, nil)
 	case "list":
 		p = newPerson(t)
+	case "secrets":
+		p = newPerson(t)
+		line = append(line, emptyEnvironment(t)...)
 	}
 	p.terminal = true
 	defer func() { p.terminal = false }()

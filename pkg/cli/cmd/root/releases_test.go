@@ -1,11 +1,29 @@
 package root
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubetest"
 )
+
+// emptyEnvironment returns the flags that choose an environment to which nothing is deployed.
+func emptyEnvironment(t *testing.T) []string {
+	t.Helper()
+	cluster, dir := kubetest.New(t), t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "environments", "staging"), 0o700))
+	for name, text := range map[string]string{
+		"dapr.yaml":                             "version: 1\nname: shop\napps:\n- {appID: orders, appDirPath: ., containerImage: 'shop:1'}\n",
+		"environments/staging/environment.yaml": "cluster: " + cluster.URL + "\n",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	return []string{"-e", "staging", "-f", dir, "--kubeconfig", cluster.Kubeconfig}
+}
 
 func TestTheSecondArgumentOfAPromotionIsItsEnvironment(t *testing.T) {
 	m := newTeam(t)
