@@ -98,6 +98,10 @@ func isSameVersion(a, b projectchart.Values) bool {
 		v.ImagePullSecrets = nil
 		v.RuntimeImage = ""
 		v.RuntimePullSecrets = nil
+		for _, server := range []*projectchart.Server{&v.Postgres.Server, &v.Redis.Server} {
+			server.Size = ""
+			server.InitialSize = ""
+		}
 		v.Apps = maps.Clone(v.Apps)
 		for appID, app := range v.Apps {
 			app.EnvRevision = ""
