@@ -232,3 +232,18 @@ func TestAnInterruptedMigrationIsAwaited(t *testing.T) {
 		assert.Equal(t, want, c.takeChanges())
 	}
 }
+
+func TestOnlyWhatADeploymentHasLeftIsRemoved(t *testing.T) {
+	d, c := withMigrations(t)
+	c.jobs["tables"] = &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "tables"}}
+	c.service = json.RawMessage(`{"apiVersion": "v1", "kind": "Service"}`)
+	assert.False(t, d.hasLeftovers(t.Context()), "Argo CD has created these")
+
+	d, c = withMigrations(t)
+	c.set("tables", "")
+	interrupt(t, d, c)
+	require.True(t, d.hasLeftovers(t.Context()))
+	require.NoError(t, d.removeLeftovers(t.Context()))
+	assert.Equal(t, "delete tables, delete shop-postgres", c.takeChanges())
+	assert.False(t, d.hasLeftovers(t.Context()))
+}

@@ -65,15 +65,16 @@ func (d *Deployment) createEarly(ctx context.Context, objects []*unstructured.Un
 	return d.Cluster.WaitReady(ctx, d.Namespace, projectchart.PostgresSelector(d.Name), kubernetes.Progress{Problem: warn})
 }
 
-// hasLeftovers reports whether there is anything for removeLeftovers, as far as the user can tell.
+// hasLeftovers reports whether a deployment that has made no revision has left anything, as far as the user can tell. The
+// objects of an exported chart that Argo CD has installed have the same names, and do not count.
 func (r *Release) hasLeftovers(ctx context.Context) bool {
 	jobs, _ := r.migrationJobs(ctx) // A user who may not list them has not run any.
-	return len(jobs) > 0 || r.hasServer(ctx)
+	return slices.ContainsFunc(jobs, func(job batchv1.Job) bool { return job.Annotations[checksumAnnotation] != "" }) || r.hasEarlyServer(ctx)
 }
 
-func (r *Release) hasServer(ctx context.Context) bool {
-	list, err := r.Cluster.Clientset.CoreV1().Services(r.Namespace).List(ctx, metav1.ListOptions{LabelSelector: projectchart.PostgresSelector(r.Name)})
-	return err == nil && len(list.Items) > 0
+func (r *Release) hasEarlyServer(ctx context.Context) bool {
+	service, err := r.Cluster.Clientset.CoreV1().Services(r.Namespace).Get(ctx, plan.ServerName(r.Name, "postgres"), metav1.GetOptions{})
+	return err == nil && service.Annotations[helm.ReleaseAnnotation] == r.Name
 }
 
 // removeLeftovers deletes the Jobs of migrations, and a server that a killed deployment has started for them. No revision
@@ -82,7 +83,7 @@ func (r *Release) removeLeftovers(ctx context.Context) error {
 	if err := r.deleteMigrations(ctx, func(batchv1.Job) bool { return true }); err != nil && !apierrors.IsForbidden(err) {
 		return err
 	}
-	if !r.hasServer(ctx) {
+	if !r.hasEarlyServer(ctx) {
 		return nil
 	}
 	server := []string{plan.ServerName(r.Name, "postgres")}
