@@ -42,6 +42,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_ENV_KEYS`" + ` | names of the variables that ` + "`envRef`" + ` may use, separated by spaces; set by the injector |
 | ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses [other users](security.md#other-users), the sidecars of other machines and [websites](security.md#websites), and limits discovery to this machine. ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
 | ` + "`DAPR_SHARED_METRICS`" + ` | if true, other users may still read the metrics; set by ` + "`dapr run`" + ` if you choose the metrics port |
+| ` + "`DAPR_METRICS_ASK_SERVERS`" + ` | if true, each scrape of the metrics [asks the servers](environments.md#doctor-and-alerts) of the components; set by ` + "`dapr deploy`" + ` |
 | ` + "`DAPR_APP_RESTART_CHECK`" + ` | how the sidecar [notices a restart of its app](sidecar.md#restarts-of-the-app): ` + "`calls`, `port`" + ` or ` + "`periodic`" + ` |
 | ` + "`DAPR_APP_OWNER_PID`" + ` | the process that starts and ends the app, which therefore has no actors from an earlier run; set by ` + "`dapr run`" + ` |
 | ` + "`DAPR_POD_MEMORY_LIMIT`" + ` | a pod-level memory limit in bytes, of which the sidecar [takes a share](limits.md#memory-limit); set by the injector |

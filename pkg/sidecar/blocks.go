@@ -112,6 +112,11 @@ func (s *Sidecar) newBlocks() []block.Block {
 	if s.o.transfer {
 		return []block.Block{rules, s.secrets, states, signer, storemove.NewTransfer(s.movingApp(states), signer), s.ready, about, stop}
 	}
+	bindings := binding.New(binding.Options{
+		Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(),
+		App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace, AfterGrace: s.afterGrace, Sessions: s.sessions,
+		Symptoms: s.symptoms, Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
+	})
 	all := []block.Block{
 		rules,
 		s.tracer,
@@ -120,11 +125,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		s.invoke,
 		events,
 		states,
-		binding.New(binding.Options{
-			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(),
-			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace, AfterGrace: s.afterGrace, Sessions: s.sessions,
-			Symptoms: s.symptoms, Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
-		}),
+		bindings,
 		cryptography,
 		cryptography.Subtle(),
 		configuration.New(configuration.Options{App: s.app, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
@@ -144,9 +145,13 @@ func (s *Sidecar) newBlocks() []block.Block {
 		search.New(search.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		s.ready,
+		exposureBlock{s, bindings.InputRoutes},
 		s.symptomsBlock(),
 		about,
 		stop,
+	}
+	if truthy(s.lookupEnv.get(symptom.AskServersVariable)) {
+		all = append(all, s.newServerMetrics())
 	}
 	if s.test != nil || s.kept != nil { // a test run has a scheduler of its own, and empties its stores
 		return all

@@ -21,6 +21,7 @@ import (
 type symptomsBlock struct {
 	*diagnostics.Recorder
 	process symptom.ProcessInfo
+	servers func(context.Context) symptom.ServerReport
 }
 
 var (
@@ -37,14 +38,17 @@ func (b symptomsBlock) Routes() []httpapi.Route {
 }
 
 func (b symptomsBlock) serve(w http.ResponseWriter, r *http.Request) error {
-	if r.URL.RawQuery == symptom.ProcessQuery {
+	switch r.URL.RawQuery {
+	case symptom.ProcessQuery:
 		return httpapi.WriteJSON(w, http.StatusOK, b.process)
+	case symptom.ServersQuery:
+		return httpapi.WriteJSON(w, http.StatusOK, b.servers(r.Context()))
 	}
 	return b.ServeReport(w, r)
 }
 
 func (s *Sidecar) symptomsBlock() symptomsBlock {
-	return symptomsBlock{s.symptoms, symptom.ProcessInfo{Namespace: s.o.Namespace, Started: s.started}}
+	return symptomsBlock{s.symptoms, symptom.ProcessInfo{Namespace: s.o.Namespace, Started: s.started}, s.serverReport}
 }
 
 // recordAbsent notes a call of a component that the app does not have.

@@ -369,3 +369,18 @@ func (b *Block) follow(ctx context.Context, response *runtimev1.BindingEventResp
 	}
 	return group.Wait()
 }
+
+// InputRoutes returns the paths at which an HTTP app can get the events of the open bindings.
+func (b *Block) InputRoutes() (routes []string) {
+	for _, name := range b.bindings.Names() {
+		opened, err := b.bindings.Get(name)
+		if err != nil {
+			continue
+		}
+		if opened.Component.input != nil {
+			routes = append(routes, opened.Component.route)
+		}
+		opened.Release()
+	}
+	return routes
+}

@@ -36,7 +36,7 @@ func (r *Recorder) listMissing() []symptom.Subject {
 	all := slices.Collect(maps.Keys(r.missing))
 	r.mu.RUnlock()
 	for i := range all {
-		all[i].Name = r.shown(all[i].Name)
+		all[i].Name = r.Shown(all[i].Name)
 	}
 	slices.SortFunc(all, func(a, b symptom.Subject) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))

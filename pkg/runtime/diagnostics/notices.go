@@ -80,7 +80,7 @@ func (r *Recorder) Notify(n symptom.Notice) {
 		*text = secrettext.MaskOutput(r.Hide(fmt.Sprintf("%.*s", maxStored, *text)))
 	}
 	for _, text := range []*string{&n.Title, &n.ErrorType, &n.Cause, &n.At, &n.Remedy, &n.Variant, &n.Explains} {
-		*text = r.shown(fmt.Sprintf("%.*s", maxStored, *text))
+		*text = r.Shown(fmt.Sprintf("%.*s", maxStored, *text))
 	}
 	message, _ := json.Marshal(n) // it has only texts, numbers and recent times
 	r.notifier.log.Warn(string(message))

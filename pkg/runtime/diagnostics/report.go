@@ -81,7 +81,7 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 		if s.Kind == symptom.Refused && slices.ContainsFunc(all, func(other symptom.Symptom) bool { return explainsRefusal(other, s) }) {
 			continue
 		}
-		s.Name = r.shown(s.Name)
+		s.Name = r.Shown(s.Name)
 		s.Error = r.shownError(s)
 		report.Symptoms = append(report.Symptoms, s)
 	}
@@ -94,22 +94,22 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 		report.Subscriptions = r.subscriptions()
 	}
 	for i, s := range report.Subscriptions {
-		report.Subscriptions[i].Error = r.shown(s.Error)
+		report.Subscriptions[i].Error = r.Shown(s.Error)
 	}
 	return report
 }
 
-// shown returns one line without secrets, because an error can quote the error page of an app.
-func (r *Recorder) shown(text string) string {
+// Shown returns one line without secrets, because an error can quote the error page of an app.
+func (r *Recorder) Shown(text string) string {
 	return fmt.Sprintf("%.*s", maxShown, strings.Join(strings.Fields(secrettext.Mask(r.Hide(text))), " "))
 }
 
-// shownError is shown for the error of a symptom. That of an event quotes the app's response, which can echo the request.
+// shownError is Shown for the error of a symptom. That of an event quotes the app's response, which can echo the request.
 func (r *Recorder) shownError(s symptom.Symptom) string {
 	if s.Kind == symptom.Events || s.Kind == symptom.Dropped {
-		return r.shown(secrettext.MaskOutput(r.Hide(s.Error)))
+		return r.Shown(secrettext.MaskOutput(r.Hide(s.Error)))
 	}
-	return r.shown(s.Error)
+	return r.Shown(s.Error)
 }
 
 func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {

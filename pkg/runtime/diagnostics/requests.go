@@ -68,7 +68,7 @@ func (r *Recorder) warnOfRefusals(all []symptom.Symptom, warned map[symptom.Subj
 		}
 		current[s.Subject] = true
 		if !warned[s.Subject] {
-			r.log.Warn("the API keeps refusing requests", "operation", s.Reason, "component", s.Name, "error", r.shown(s.Error))
+			r.log.Warn("the API keeps refusing requests", "operation", s.Reason, "component", s.Name, "error", r.Shown(s.Error))
 		}
 	}
 	return current

@@ -41,7 +41,8 @@ type RiskCheck func(ctx context.Context) ([]Risk, error)
 
 // Risks has the checks of a sidecar's components. The zero value is empty. It is safe for concurrent use.
 type Risks struct {
-	watchers sync.Map // the keys are *Watcher
+	watchers sync.Map // the keys are *RiskWatcher
+	servers  sync.Map // the keys are *ServerWatcher
 }
 
 type ownerKey struct{}

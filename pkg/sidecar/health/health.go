@@ -180,7 +180,7 @@ func (r *Readiness) Routes() []httpapi.Route {
 // missingFor returns what fails a request for /v1.0/healthz.
 func (r *Readiness) missingFor(req *http.Request) []string {
 	if httpapi.Query(req, "only") == "app" {
-		return r.missingOfApp()
+		return r.MissingOfApp()
 	}
 	events := httpapi.Query(req, "events") == "true"
 	missing := r.missing(events, nil)
@@ -193,8 +193,8 @@ func (r *Readiness) missingFor(req *http.Request) []string {
 	return missing
 }
 
-// missingOfApp returns why the app is not up. It ignores the components, so it can be the app's liveness probe.
-func (r *Readiness) missingOfApp() (missing []string) {
+// MissingOfApp returns why the app is not up. It ignores the components, so it can be the app's liveness probe.
+func (r *Readiness) MissingOfApp() (missing []string) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, target := range []string{TargetApp, TargetAppHealth} {

@@ -5,12 +5,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/driverreport"
 )
 
-// WarnOfLoss has the sidecar warn while a crash of the server can lose commits. table is the quoted name of a table that
-// users may have created themselves, or "". Call it once, with the context that opens the store.
+// WarnOfLoss has the sidecar warn while a crash of the server can lose commits, and lets it ask whether the server
+// is up and has the table. table is the quoted name of a table that users may have created themselves, or "". Call it
+// once, with the context that opens the store.
 func (p *Pool) WarnOfLoss(ctx context.Context, table string) {
+	p.probed = driverreport.WatchServer(ctx, func(ctx context.Context) symptom.Server { return p.probe(ctx, table) })
 	// What the connection string sets is the user's choice. Neon turns fsync off, because other servers keep its log.
 	const query = `SELECT name::text FROM pg_catalog.pg_settings WHERE setting = 'off' AND (
 			name = 'synchronous_commit' AND source <> 'client' OR name = 'fsync' AND current_setting('neon.timeline_id', true) IS NULL)

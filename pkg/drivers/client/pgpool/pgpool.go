@@ -45,6 +45,7 @@ type Pool struct {
 	config *pgxpool.Config
 	gate   *conns.Gate
 	risks  *driverreport.RiskWatcher
+	probed *driverreport.ServerWatcher
 
 	timeout     time.Duration
 	connections conns.Group
@@ -142,6 +143,7 @@ func configure(ctx context.Context, log logger.Logger, s Settings, address *url.
 // Close waits for the connections that are in use, and closes all.
 func (p *Pool) Close() {
 	p.risks.Stop()
+	p.probed.Stop()
 	p.pool.Close()
 }
 

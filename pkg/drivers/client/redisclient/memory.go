@@ -23,9 +23,10 @@ type Contents struct {
 	Expiring bool
 }
 
-// WatchMemory has the sidecar warn while a server can evict the component's keys, or is full. Call it once, with
-// the context that opens the component.
+// WatchMemory has the sidecar warn while a server can evict the component's keys, or is full, and lets it ask whether
+// the servers are up. Call it once, with the context that opens the component.
 func (c *Client) WatchMemory(ctx context.Context, contents Contents) {
+	c.probed = driverreport.WatchServer(ctx, c.probe)
 	c.risks = driverreport.WatchRisks(ctx, func(ctx context.Context) ([]driverreport.Risk, error) {
 		var mu sync.Mutex
 		var harmful []string
@@ -39,7 +40,7 @@ func (c *Client) WatchMemory(ctx context.Context, contents Contents) {
 				defer mu.Unlock()
 				harmful = append(harmful, policy)
 			}
-			if isFull(info) {
+			if memoryShare(info) >= fullShare {
 				full.Store(true)
 			}
 			return info.Err()
@@ -67,10 +68,14 @@ func (c Contents) evictedBy(policy string) bool {
 // fullShare is below 1 because a server that has just refused a write frees the buffer of that request.
 const fullShare = 0.95
 
-// isFull reports whether a server that evicts nothing is at its memory limit.
-func isFull(info *redis.InfoCmd) bool {
+// memoryShare returns the used share of a server's memory limit. It is 0 without a limit, and for a server that evicts
+// keys, which is full by design.
+func memoryShare(info *redis.InfoCmd) float64 {
 	// A missing field counts as 0.
 	used, _ := strconv.ParseFloat(info.Item("Memory", "used_memory"), 64)
 	limit, _ := strconv.ParseFloat(info.Item("Memory", "maxmemory"), 64)
-	return info.Item("Memory", "maxmemory_policy") == "noeviction" && limit > 0 && used >= fullShare*limit
+	if limit == 0 || info.Item("Memory", "maxmemory_policy") != "noeviction" {
+		return 0
+	}
+	return used / limit
 }

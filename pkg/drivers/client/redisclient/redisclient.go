@@ -36,11 +36,13 @@ type Client struct {
 	connections conns.Group
 	gates       *gates
 	risks       *driverreport.RiskWatcher
+	probed      *driverreport.ServerWatcher
 }
 
 // Close closes the connections.
 func (c *Client) Close() error {
 	c.risks.Stop()
+	c.probed.Stop()
 	return c.UniversalClient.Close()
 }
 
