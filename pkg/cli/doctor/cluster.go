@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/trial"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
 
@@ -71,6 +72,10 @@ type snapshot struct {
 	tokens      sidecars.PodTokens
 	// metricsOf returns the page of metrics at a pod's port.
 	metricsOf func(ctx context.Context, pod *corev1.Pod, port int) (string, error)
+	// serversOf returns what the sidecar of each pod says of its servers, or why it does not.
+	serversOf func(ctx context.Context, apps []kubernetes.App) ([][]symptom.Server, []error)
+	// exec runs a command in a container.
+	exec func(context.Context, kubernetes.Command) error
 	// scheduler connects to the scheduler of the control plane.
 	scheduler scaledtozero.Scheduler
 }
@@ -98,6 +103,8 @@ var clusterChecks = []check[*snapshot]{
 	{"resources", checkClusterResources},
 	{"pod-storage", checkPodStorage},
 	{"project-volumes", checkProjectVolumes},
+	{"project-servers", checkProjectServers},
+	{"project-backups", checkProjectBackups},
 	{"encryption", checkClusterEncryption},
 }
 
@@ -151,7 +158,8 @@ func (c *Cluster) look(ctx context.Context) (*snapshot, error) {
 
 // read reads the snapshot. server is the version of Kubernetes.
 func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err error) {
-	s := &snapshot{Cluster: c, server: server, namespace: installation.DefaultNamespace, metricsOf: c.forwardedMetrics}
+	s := &snapshot{Cluster: c, server: server, namespace: installation.DefaultNamespace, metricsOf: c.forwardedMetrics, exec: c.Client.Exec}
+	s.serversOf = s.askSidecars
 	s.scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
 		return c.Client.Scheduler(ctx, s.namespace)
 	}

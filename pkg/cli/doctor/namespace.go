@@ -20,6 +20,8 @@ var namespaceChecks = []check[*snapshot]{
 	{"resources", checkClusterResources},
 	{"pod-storage", checkPodStorage},
 	{"project-volumes", checkProjectVolumes},
+	{"project-servers", checkProjectServers},
+	{"project-backups", checkProjectBackups},
 	{"encryption", checkClusterEncryption},
 }
 

@@ -65,6 +65,12 @@ func (opts *options) printChartSteps(project *mapping.Project, values projectcha
 			opts.Status.Info("Build and push the image of %s, and set the value images.%s to it", project.Builds[name].String(), name)
 		}
 	}
+	for _, appID := range slices.Sorted(maps.Keys(values.Apps)) {
+		app := values.Apps[appID]
+		if app.Host != "" && values.Ingress.Gateway == "" && !values.Ingress.HasTLS(app) {
+			opts.Status.Warning("The host name %s has no certificate, so it serves plain HTTP. For HTTPS, set apps.%s.tlsSecret or ingress.issuer", app.Host, appID)
+		}
+	}
 	opts.Status.Info("Create the Secret %s once, with random letters and digits under each of these keys: %s",
 		projectchart.PasswordsSecret(project.Name), strings.Join(values.PasswordKeys(), ", "))
 	for _, key := range slices.Sorted(maps.Keys(project.SecretFiles)) {

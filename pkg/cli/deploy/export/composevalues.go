@@ -34,6 +34,7 @@ var translatedValues = []string{
 // adviceForValues has the fixes that are better than orOverride.
 var adviceForValues = map[string]string{
 	"APP.envSecret":             "put its variables into the app's envFile, and give --upload-secrets",
+	"APP.host":                  "leave it out, set service, and let your own reverse proxy lead to the app's public routes",
 	"APP.autoscaled":            "set replicas",
 	"imagePullSecrets":          `leave it out, and run "docker login"`,
 	"redis.size":                "set redis.maxMemory",

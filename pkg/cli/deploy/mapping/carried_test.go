@@ -160,7 +160,7 @@ func TestASidecarGetsTheVariablesThatItsResourcesRead(t *testing.T) {
 	assert.Equal(t, projectchart.Texts{"FILE": "shop-env-a"}, p.Values.Apps["a"].SidecarSecrets)
 	manifest := render(t, p, set...)
 	assert.NotContains(t, manifest, "hunter2")
-	assert.Equal(t, "GIVEN=g,PLAIN=x,y", deployment(t, manifest, "a").Spec.Template.Annotations["dapr.io/env"])
+	assert.Equal(t, "GIVEN=g,PLAIN=x,y,DAPR_METRICS_ASK_SERVERS=true", deployment(t, manifest, "a").Spec.Template.Annotations["dapr.io/env"])
 
 	given["resources/a.yaml"] = component("env", "secretstores.local.env", "")
 	p, err = project(t, given, "defaults.envSecret=production")

@@ -86,6 +86,9 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 		Values: projectchart.Values{Images: map[string]string{}, Apps: map[string]projectchart.App{}},
 		Builds: map[string]Build{}, SecretFiles: map[string]SecretFile{}, SecretEnv: map[string]map[string]string{}, SidecarNeeds: map[string][]string{},
 	}
+	if o.Target == Compose {
+		p.Values.Alerts.Enabled = new(false) // The rules select a namespace, which Compose lacks.
+	}
 	p.nameApps(file.Apps)
 	p.addDatabases()
 	r := p.loadResources(file)

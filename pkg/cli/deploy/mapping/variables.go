@@ -58,7 +58,7 @@ const servicePort = 80
 // namesService reports whether a text has the address of the Service of one of the apps.
 func (p *Project) namesService(text string) bool {
 	return slices.ContainsFunc(p.apps, func(app runfile.App) bool {
-		hasService := app.CreateService || p.givenTo(app).Service != ""
+		hasService := app.CreateService || p.givenTo(app).Service != "" || p.givenTo(app).Host != ""
 		return hasService && slices.ContainsFunc(addressesIn(text), func(a address) bool { return a.host == app.AppID && cmp.Or(a.port, servicePort) == servicePort })
 	})
 }

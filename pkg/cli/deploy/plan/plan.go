@@ -75,6 +75,11 @@ type Cluster struct {
 	NoVolumes map[string]string
 	// NoGrowth says for a bundled server why its claim cannot get the size of its Growth.
 	NoGrowth map[string]string
+	// NamespaceLabels are those of the project's namespace, if it exists.
+	NamespaceLabels map[string]string
+	// Entrances is zero unless an app has a host name.
+	Entrances  Entrances
+	Monitoring Monitoring
 	// Others has the cluster's other projects, if this one has never been deployed.
 	Others []Other
 
@@ -86,7 +91,7 @@ type Cluster struct {
 	IsUnrecorded bool
 	// Replicas has the current number of each app's Deployment.
 	Replicas map[string]int
-	// Claims are those of the bundled servers, and Secrets those beside the release and each envSecret, by name.
+	// Claims are those of the bundled servers, and Secrets those beside the release, each envSecret and each tlsSecret, by name.
 	Claims  []corev1.PersistentVolumeClaim
 	Secrets map[string]Secret
 }
@@ -114,6 +119,8 @@ type Plan struct {
 	// Data is where the revision keeps its data.
 	Data     Data
 	Warnings []string
+	// Hosts has the apps with a host name. It is empty without a Cluster.
+	Hosts []Host
 
 	// NewPasswords has the keys that projectchart.PasswordsSecret lacks.
 	NewPasswords []string
@@ -193,6 +200,8 @@ func (p *planner) chooseValues() (err error) {
 		p.planLosses()
 		p.keepClaimTemplates()
 		p.planReplicas()
+		p.planHosts()
+		p.planAlerts()
 		p.changeApps(p.planSidecarSecrets)
 	}
 	p.Tree, err = p.Values.Tree()

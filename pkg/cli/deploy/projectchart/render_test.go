@@ -241,6 +241,6 @@ func TestASidecarGetsTheVariablesOfItsComponents(t *testing.T) {
 	orders.SidecarSecrets = projectchart.Texts{"KEY": "keys"}
 	generated.Apps["orders"] = orders
 	annotations := mustRender(t, generated, "defaults: {env: {BANK_URL: real}, annotations: {dapr.io/env: A=1}}").pod(t, "orders").Annotations
-	assert.Equal(t, "BANK_URL=real,A=1", annotations["dapr.io/env"])
+	assert.Equal(t, "BANK_URL=real,DAPR_METRICS_ASK_SERVERS=true,A=1", annotations["dapr.io/env"])
 	assert.Regexp(t, ":redis,KEY=keys:KEY$", annotations["dapr.io/env-from-secret"])
 }

@@ -27,6 +27,8 @@ type Values struct {
 	Components       map[string]Component `json:"components,omitempty"`
 	Postgres         Postgres             `json:"postgres,omitzero"`
 	Redis            Redis                `json:"redis,omitzero"`
+	Ingress          Ingress              `json:"ingress,omitzero"`
+	Alerts           Alerts               `json:"alerts,omitzero"`
 
 	// Environment is the name of the project's environment, or "". EnvironmentValues has those of the Overrides that are in its file.
 	Environment       string   `json:"environment,omitempty" generated:"give --environment"`
@@ -105,6 +107,10 @@ type App struct {
 	AssignedPort bool `json:"assignedPort,omitempty"`
 	// Service is the type of the app's Service, or "" for none.
 	Service string `json:"service,omitempty"`
+	// Host is the app's host name, which implies a Service. It publishes the prefixes in Paths, or else the whole app.
+	Host      string   `json:"host,omitempty"`
+	Paths     []string `json:"paths,omitempty"`
+	TLSSecret string   `json:"tlsSecret,omitempty"`
 	// SidecarEnv names the variables of Env that the sidecar gets too.
 	SidecarEnv []string `json:"sidecarEnv,omitempty" generated:"use the annotation dapr.io/env"`
 	// SidecarSecrets has more variables of the sidecar, each with the Secret that has a key of that name.

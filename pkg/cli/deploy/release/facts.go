@@ -39,6 +39,9 @@ func (d *Deployment) readCluster(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := d.readAddOns(ctx, c); err != nil {
+		return err
+	}
 	return d.readControlPlane(ctx, c)
 }
 
@@ -103,6 +106,9 @@ func (d *Deployment) readSecrets(ctx context.Context) error {
 		names = append(names, projectchart.EnvSecret(d.Name, appID))
 		if own := d.Facts.Overrides.Given.App(appID).EnvSecret; own != nil && *own != "" {
 			names = append(names, *own)
+		}
+		if certificate := d.Facts.Overrides.Given.Apps[appID].TLSSecret; certificate != "" {
+			names = append(names, certificate)
 		}
 	}
 	d.Facts.Cluster.Secrets = make(map[string]plan.Secret)

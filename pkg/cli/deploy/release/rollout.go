@@ -84,6 +84,7 @@ func (d *Deployment) finish(ctx context.Context, l *lock, revision int, failure 
 	case errors.Is(doubt, errUnverified):
 		return doubt
 	case failure == nil:
+		d.showHosts(ctx)
 		return errors.Join(d.noteSuccess(ctx, l, revision), doubt)
 	case ctx.Err() != nil:
 		d.UI.Warning("The cluster goes on with revision %d. Run the command again to wait for it, and to roll it back if it fails", revision)
@@ -196,6 +197,9 @@ func (d *Deployment) waitForPods(ctx context.Context) error {
 // findFailure returns why one of the newest pods will not become ready. What it cannot read, it leaves to the timeout.
 func (d *Deployment) findFailure(ctx context.Context) error {
 	for _, pod := range d.newestPods(ctx) {
+		if err := d.findExposure(ctx, &pod); err != nil {
+			return err
+		}
 		problem, stuck := d.Cluster.StartProblem(ctx, &pod)
 		if !stuck || !podcheck.IsLasting(problem) || sidecarMayRecover(&pod, problem) {
 			continue

@@ -69,6 +69,32 @@ traces:
   # Those of the trace store.
   resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {cpu: 500m, memory: 512Mi}}
 
+# How requests reach the apps that have a host name, apps.APP.host. "dapr deploy" chooses what is empty.
+ingress:
+  # An IngressClass. Without it and without gateway, the cluster's default applies.
+  class: ""
+  # NAMESPACE/NAME of a Gateway. The apps then get HTTPRoutes in place of Ingresses.
+  gateway: ""
+  # The issuer of cert-manager for the apps without apps.APP.tlsSecret, or none for plain HTTP.
+  issuer: ""
+  # ClusterIssuer, which is the default, or Issuer.
+  issuerKind: ""
+  # The annotations of each Ingress or HTTPRoute.
+  annotations: {}
+
+# The rules in the file alerts.yaml.
+alerts:
+  # false also leaves out the scrape annotations, and keeps the sidecars from asking their servers at each scrape.
+  enabled: true
+  # PrometheusRule or ConfigMap. The default is the former if the cluster has the Prometheus Operator.
+  kind: ""
+  # false leaves out the PodMonitor beside a PrometheusRule, for sidecars that are scraped already.
+  podMonitor: true
+  # The labels by which your Prometheus selects these objects, such as release for kube-prometheus-stack.
+  labels: {}
+  # The names of alerts to leave out.
+  disabled: []
+
 postgres:
   # The Components that use the server, without the settings of their connection.
   components: []

@@ -18,6 +18,12 @@ So a pod that the injector has missed cannot replace a working one either.
 {{- $_ := set $probes "startupProbe" (dict "tcpSocket" (dict "port" 3501) "periodSeconds" 1 "failureThreshold" 180) }}
 {{- end }}
 
+{{- /* A host name must not reach a pod that would open the sidecar's routes: see _hosts.tpl. */}}
+{{- if .host }}
+{{- $exposure := dict "port" 3501 "path" (include "exposurePath" .) }}
+{{- $_ := set $probes "startupProbe" (dict "httpGet" $exposure "timeoutSeconds" 10 "periodSeconds" 1 "failureThreshold" 900) }}
+{{- end }}
+
 {{- range $name, $probe := deepCopy $probes }}
 {{- $given := get $ $name | default dict }}
 {{- if pick $given "exec" "httpGet" "tcpSocket" "grpc" }}{{ $probe = omit $probe "httpGet" "tcpSocket" }}{{ end }}

@@ -5,8 +5,12 @@
 {{ dict "app.kubernetes.io/instance" .root.Release.Name "app.kubernetes.io/name" .name "app.kubernetes.io/component" .component | toJson }}
 {{- end }}
 
-{{/* The values of the app .id over the defaults, as JSON. */}}
-{{- define "app" }}{{ mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (get .root.Values.apps .id)) | toJson }}{{ end }}
+{{/* The values of the app .id over the defaults, as JSON. A host name implies a Service. */}}
+{{- define "app" -}}
+{{- $app := mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (get .root.Values.apps .id)) }}
+{{- if and $app.host $app.port }}{{ $_ := set $app "service" ($app.service | default "ClusterIP") }}{{ end }}
+{{- toJson $app }}
+{{- end }}
 
 {{/* The source of a variable that is the key .key of the release's passwords. */}}
 {{- define "password" }}{{ dict "secretKeyRef" (dict "name" (printf "%s-passwords" .root.Release.Name) "key" .key) | toJson }}{{ end }}

@@ -19,6 +19,10 @@
 {{- end }}
 {{- $variables := list }}
 {{- range $app.sidecarEnv }}{{ $variables = append $variables (printf "%s=%s" . (get $app.env .)) }}{{ end }}
+{{- if and $.Values.alerts.enabled (include "isTrue" (get $annotations "dapr.io/enable-metrics" | default "true")) }}
+{{- $variables = append $variables "DAPR_METRICS_ASK_SERVERS=true" }}
+{{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" (get $annotations "dapr.io/metrics-port" | default "9090")) }}
+{{- end }}
 {{- $secrets := list (include "passwords" $) }}
 {{- range $name, $secret := $app.sidecarSecrets }}{{ $secrets = append $secrets (printf "%s=%s:%s" $name $secret $name) }}{{ end }}
 {{- range $name, $ours := dict "dapr.io/volume-mounts" (list "secret-files:/secrets") "dapr.io/env" $variables "dapr.io/env-from-secret" $secrets }}
@@ -61,7 +65,9 @@ spec:
   template:
     metadata:
       # The servers admit this label. The pod of "dapr state export" keeps it, unlike those of selectors and those that begin with dapr.io/.
-      labels: {{ set (fromJson $labels) "deploy.dapr.io/project" $.Release.Name | toJson }}
+      {{- $podLabels := set (fromJson $labels) "deploy.dapr.io/project" $.Release.Name }}
+      {{- range include "published" (dict "id" $id "app" $app) | fromJsonArray }}{{ $_ := set $podLabels .label "true" }}{{ end }}
+      labels: {{ toJson $podLabels }}
       annotations:
         {{- toYaml $annotations | nindent 8 }}
     spec:

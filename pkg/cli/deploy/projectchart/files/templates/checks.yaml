@@ -76,4 +76,5 @@
 {{- end }}
 {{- end }}
 
+{{- $problems = concat $problems (include "hostProblems" . | fromJsonArray) (include "alertProblems" . | fromJsonArray) }}
 {{- with $problems }}{{ fail (join ". " .) }}{{ end }}

@@ -1,0 +1,153 @@
+package plan_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+)
+
+// fromYAML fills facts from a text whose keys are the names of their fields.
+func fromYAML(t *testing.T, text string, facts any) {
+	t.Helper()
+	require.NoError(t, yaml.UnmarshalStrict([]byte(text), facts))
+}
+
+// warningsAbout joins the warnings that have one of the words.
+func warningsAbout(p *plan.Plan, words ...string) string {
+	var found []string
+	for _, warning := range p.Warnings {
+		for _, word := range words {
+			if strings.Contains(warning, word) {
+				found = append(found, warning)
+			}
+		}
+	}
+	return strings.Join(found, "\n")
+}
+
+func TestHowAHostNameEntersTheCluster(t *testing.T) {
+	const (
+		traefik = "classes: {items: [{name: traefik}]}\n"
+		two     = "classes: {items: [{name: nginx}, {name: traefik}]}\n"
+		acme    = "issuers: {items: [{kind: ClusterIssuer, name: acme}]}\n"
+		issuers = "issuers: {items: [{kind: Issuer, name: own}, {kind: ClusterIssuer, name: acme}]}\n"
+		claimed = "claims: {items: [{host: shop.example.com, object: the Ingress staging/orders}]}\n"
+		forAll  = "allowedRoutes: {namespaces: {from: All}}"
+	)
+	gateways := func(listeners ...string) string {
+		var items []string
+		for i, listener := range listeners {
+			items = append(items, "{metadata: {namespace: edge, name: "+string(rune('a'+i))+"}, spec: {listeners: [{"+listener+"}]}}")
+		}
+		return "gateways: {items: [" + strings.Join(items, ", ") + "]}\n"
+	}
+	type ingress = projectchart.Ingress
+	for name, c := range map[string]struct {
+		cluster, set, last    string
+		want                  ingress
+		url, warning, refusal string
+	}{
+		"nothing":           {refusal: "install an ingress controller"},
+		"the only class":    {cluster: traefik, want: ingress{Class: "traefik"}, url: "http://", warning: "serves plain HTTP"},
+		"the default class": {cluster: "classes: {items: [{name: nginx}, {name: alb, isDefault: true}]}", set: "ingress.issuer=none", want: ingress{Class: "alb", Issuer: "none"}, url: "http://"},
+		"two classes":       {cluster: two, refusal: "set ingress.class to one of nginx, traefik"},
+		"an unknown class":  {cluster: two, set: "ingress.class=alb", refusal: "has no IngressClass alb"},
+		"hidden classes":    {cluster: "classes: {isPartial: true}", url: "http://", warning: "You may not list the IngressClasses"},
+		"the last choices": {
+			cluster: two + issuers, last: "ingress: {class: traefik, issuer: own}", want: ingress{Class: "traefik", Issuer: "own", IssuerKind: "Issuer"}, url: "https://",
+		},
+		"the last issuer is hidden": {
+			cluster: traefik + "issuers: {isPartial: true}", last: "ingress: {issuer: own, issuerKind: Issuer}",
+			want: ingress{Class: "traefik", Issuer: "own", IssuerKind: "Issuer"}, url: "https://",
+		},
+		"the only issuer":   {cluster: traefik + acme, want: ingress{Class: "traefik", Issuer: "acme", IssuerKind: "ClusterIssuer"}, url: "https://"},
+		"two issuers":       {cluster: traefik + issuers, refusal: "set ingress.issuer to one of own, acme"},
+		"an unknown issuer": {cluster: traefik + acme, set: "ingress.issuer=typo", refusal: "has no issuer typo (it has acme)"},
+		"a missing Secret": {
+			cluster: traefik + issuers, set: "apps.orders.tlsSecret=tls", want: ingress{Class: "traefik"}, url: "https://", warning: "The Secret tls does not exist",
+		},
+		"another environment's host": {cluster: traefik + claimed, refusal: "the Ingress staging/orders already routes shop.example.com"},
+		"a later claim": {
+			cluster: traefik + claimed, last: "apps: {orders: {host: shop.example.com}}", want: ingress{Class: "traefik"}, url: "http://", warning: "is also routed by",
+		},
+		"the only admitting Gateway": {
+			cluster: gateways("protocol: HTTP", "protocol: TCP, "+forAll, "protocol: HTTPS, hostname: '*.example.org', "+forAll, "protocol: HTTPS, hostname: '*.com', "+forAll),
+			want:    ingress{Gateway: "edge/d"}, url: "https://",
+		},
+		"a Gateway that selects the namespace": {
+			cluster: gateways("protocol: HTTP, allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {kubernetes.io/metadata.name: shop}}}}"),
+			want:    ingress{Gateway: "edge/a"}, url: "http://", warning: "an HTTPS listener",
+		},
+		"two Gateways":     {cluster: gateways("protocol: HTTP, "+forAll, "protocol: HTTP, "+forAll), refusal: "set ingress.gateway to one of edge/a, edge/b"},
+		"a closed Gateway": {cluster: gateways("protocol: HTTP"), set: "ingress.gateway=edge/a", refusal: "edge/a has no HTTP or HTTPS listener that admits"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			facts := version{set: "apps.orders.port=8080 apps.orders.host=shop.example.com " + c.set}.facts(t)
+			fromYAML(t, c.cluster, &facts.Cluster.Entrances)
+			fromYAML(t, c.last, &facts.Cluster.LastValues)
+			p, err := plan.Of(t.Context(), facts)
+			if c.refusal != "" {
+				require.ErrorContains(t, err, c.refusal)
+				return
+			}
+			require.NoError(t, err)
+			p.Values.Ingress.Annotations = nil
+			assert.Equal(t, c.want, p.Values.Ingress)
+			assert.Equal(t, []plan.Host{{AppID: "orders", URL: c.url + "shop.example.com"}}, p.Hosts)
+			warnings := warningsAbout(p, "host name", "shop.example.com")
+			assert.Contains(t, warnings, c.warning)
+			assert.Equal(t, c.warning == "", warnings == "", warnings)
+		})
+	}
+}
+
+func TestWhereTheAlertsGo(t *testing.T) {
+	const stack = `hasOperator: true
+servers: {items: [{metadata: {namespace: monitoring}, spec: {ruleNamespaceSelector: {}, ruleSelector: {matchLabels: {release: watch}}}}]}
+`
+	for name, c := range map[string]struct {
+		cluster, set, last string
+		kinds, release     string
+		warning, refusal   string
+	}{
+		"no operator":             {kinds: "ConfigMap"},
+		"kube-prometheus-stack":   {cluster: stack, kinds: "PodMonitor PrometheusRule", release: "watch"},
+		"scraped already":         {cluster: stack + "scrapesSidecars: true", kinds: "PrometheusRule", release: "watch"},
+		"a wrong label":           {cluster: stack, set: "alerts.labels.release=typo", kinds: "PodMonitor PrometheusRule", release: "typo", warning: "No Prometheus of the cluster selects"},
+		"no permission":           {cluster: stack + "isForbidden: true", kinds: "ConfigMap", warning: "You may not create a PrometheusRule"},
+		"a colleague without one": {cluster: stack + "isForbidden: true", last: "alerts: {kind: PrometheusRule}", refusal: "which you may not change"},
+		"a hidden Prometheus": {
+			cluster: "{hasOperator: true, servers: {isPartial: true}}", last: "alerts: {labels: {release: watch}, podMonitor: false}", kinds: "PrometheusRule", release: "watch",
+		},
+		"asked for in vain": {set: "alerts.kind=PrometheusRule", refusal: "the cluster has no Prometheus Operator"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			facts := version{set: c.set}.facts(t)
+			fromYAML(t, c.cluster, &facts.Cluster.Monitoring)
+			fromYAML(t, c.last, &facts.Cluster.LastValues)
+			p, err := plan.Of(t.Context(), facts)
+			if c.refusal != "" {
+				require.ErrorContains(t, err, c.refusal)
+				return
+			}
+			require.NoError(t, err)
+			var kinds []string
+			for _, o := range p.Objects {
+				if o.GetLabels()["app.kubernetes.io/component"] == "monitoring" {
+					kinds = append(kinds, o.GetKind())
+					assert.Equal(t, c.release, o.GetLabels()["release"])
+				}
+			}
+			assert.ElementsMatch(t, strings.Fields(c.kinds), kinds)
+			warnings := warningsAbout(p, "alerts")
+			assert.Contains(t, warnings, c.warning)
+			assert.Equal(t, c.warning == "", warnings == "", warnings)
+		})
+	}
+}

@@ -1,0 +1,20 @@
+package projectchart
+
+// NoIssuer is the Ingress.Issuer that keeps a deployment from choosing one.
+const NoIssuer = "none"
+
+// Ingress says how requests for the apps' host names enter the cluster. A deployment chooses what the user has left out.
+type Ingress struct {
+	// Class is an IngressClass, and Gateway is NAMESPACE/NAME. At most one is set.
+	Class   string `json:"class,omitempty"`
+	Gateway string `json:"gateway,omitempty"`
+	// Issuer is one of cert-manager, or NoIssuer. IssuerKind is "Issuer" or "ClusterIssuer".
+	Issuer      string `json:"issuer,omitempty"`
+	IssuerKind  string `json:"issuerKind,omitempty"`
+	Annotations Texts  `json:"annotations,omitempty"`
+}
+
+// HasTLS reports whether the Ingress of an app has a certificate.
+func (i Ingress) HasTLS(app App) bool {
+	return app.TLSSecret != "" || i.Issuer != "" && i.Issuer != NoIssuer
+}
