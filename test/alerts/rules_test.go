@@ -1,5 +1,5 @@
-// Package alerts tests the chart's alert rules with promtool. It also compares the rules and the Grafana dashboards with
-// the metrics of real processes, in a real Prometheus.
+// Package alerts tests the alert rules of both charts with promtool. It also compares the rules and the Grafana dashboards
+// with the metrics of real processes, in a real Prometheus.
 package alerts
 
 import (
@@ -28,10 +28,15 @@ type rule struct {
 	Annotations map[string]string
 }
 
-func readRules(t *testing.T) (all []rule) {
+func readRules(t *testing.T) []rule {
 	t.Helper()
 	text, err := os.ReadFile(rulesFile)
 	require.NoError(t, err)
+	return parseRules(t, text)
+}
+
+func parseRules(t *testing.T, text []byte) (all []rule) {
+	t.Helper()
 	var file struct{ Groups []struct{ Rules []rule } }
 	require.NoError(t, yaml.Unmarshal(text, &file))
 	for _, group := range file.Groups {
@@ -182,16 +187,22 @@ func combined() []scenario {
 	return append(all, scenario{name: "nothing is wrong", series: healthy})
 }
 
-// promtool runs tests of the rules. The error says that one has failed. matcher replaces anyNamespace.
+// promtool is testRules for the control plane's rules. matcher replaces anyNamespace.
 func promtool(t *testing.T, matcher string, tests []any) (output string, _ error) {
+	t.Helper()
+	text, err := os.ReadFile(rulesFile)
+	require.NoError(t, err)
+	return testRules(t, strings.ReplaceAll(string(text), anyNamespace, matcher), tests)
+}
+
+// testRules runs promtool's tests on a rule file. The error says that one has failed.
+func testRules(t *testing.T, rules string, tests []any) (output string, _ error) {
 	t.Helper()
 	_, err := exec.LookPath("promtool")
 	require.NoError(t, err, "promtool is not installed: run make deps")
-	text, err := os.ReadFile(rulesFile)
-	require.NoError(t, err)
-	rules := filepath.Join(t.TempDir(), "rules.yaml")
-	require.NoError(t, os.WriteFile(rules, []byte(strings.ReplaceAll(string(text), anyNamespace, matcher)), 0o600))
-	text, err = yaml.Marshal(map[string]any{"rule_files": []string{rules}, "tests": tests})
+	path := filepath.Join(t.TempDir(), "rules.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(rules), 0o600))
+	text, err := yaml.Marshal(map[string]any{"rule_files": []string{path}, "tests": tests})
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "tests.yaml")
 	require.NoError(t, os.WriteFile(file, text, 0o600))

@@ -102,6 +102,7 @@ func Of(file *runfile.File, o Options) (_ *Project, obstacles []error) {
 	p.addMigrations()
 	r.addToValues()
 	p.noteEnvironment()
+	p.warnOfSharedHosts()
 	p.finishBuilds(file)
 	return p, p.obstacles
 }

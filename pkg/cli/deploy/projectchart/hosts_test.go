@@ -107,10 +107,10 @@ func TestMistakesInHostNamesAndAlerts(t *testing.T) {
 }
 
 func TestTheAlertsAreAFileOrTheOperatorsObjects(t *testing.T) {
-	plain := mustRender(t, shop(), "", "alerts.disabled={DaprBacklogOld}")
+	plain := mustRender(t, shop(), "", "alerts.disabled={DaprProjectBacklogOld}")
 	rules := object[corev1.ConfigMap](t, plain, "ConfigMap/shop-alerts").Data["rules.yaml"]
-	assert.Contains(t, rules, "alert: DaprDatabaseDown")
-	assert.NotContains(t, rules, "DaprBacklogOld")
+	assert.Contains(t, rules, "alert: DaprProjectDatabaseDown")
+	assert.NotContains(t, rules, "DaprProjectBacklogOld")
 	assert.NotContains(t, plain, "PodMonitor/shop-sidecars")
 	annotations := plain.pod(t, "orders").Annotations
 	assert.Equal(t, "true", annotations["prometheus.io/scrape"])
@@ -119,7 +119,7 @@ func TestTheAlertsAreAFileOrTheOperatorsObjects(t *testing.T) {
 
 	operated := mustRender(t, shop(), "", "alerts.kind=PrometheusRule", "alerts.labels.release=watch")
 	assert.NotContains(t, operated, "ConfigMap/shop-alerts")
-	assert.Contains(t, operated["PrometheusRule/shop-alerts"], "alert: DaprDatabaseDown")
+	assert.Contains(t, operated["PrometheusRule/shop-alerts"], "alert: DaprProjectDatabaseDown")
 	assert.Contains(t, operated["PrometheusRule/shop-alerts"], `"release":"watch"`)
 	assert.Contains(t, operated["PodMonitor/shop-sidecars"], `"release":"watch"`)
 

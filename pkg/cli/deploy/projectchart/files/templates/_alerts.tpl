@@ -4,7 +4,6 @@
 {{- range $file.groups }}
 {{- $rules := list }}
 {{- range .rules }}
-{{- /* This label keeps an alert apart from that of the same name in the control plane's chart. */}}
 {{- $_ := set .labels "project" $.Release.Name }}
 {{- if not (has .alert $.Values.alerts.disabled) }}{{ $rules = append $rules . }}{{ end }}
 {{- end }}
