@@ -137,6 +137,9 @@ func (s *snapshot) apps(ctx context.Context) []AppStatus {
 		if i >= 0 && j >= 0 {
 			s.addHealth(ctx, &app, &s.deployments[i], s.workloads[j])
 		}
+		if host := values.Apps[appID].Host; host != "" {
+			app.Hosts = []string{host}
+		}
 		s.addCommit(&app)
 		apps = append(apps, app)
 	}
