@@ -67,6 +67,149 @@ spec:
     ports: [{port: 6379}]
 
 ---
+# Source: dapr-project/templates/alerts.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: "shop-alerts"
+  labels: {"app.kubernetes.io/component":"monitoring","app.kubernetes.io/instance":"shop","app.kubernetes.io/name":"alerts"}
+data:
+  rules.yaml: |-
+    groups:
+    - name: dapr-project-shop
+      rules:
+      - alert: DaprProjectDatabaseDown
+        annotations:
+          description: Run "dapr doctor -k -n shop".
+          summary: Sidecars of shop cannot reach PostgreSQL, so state, actors and workflows
+            have stopped.
+        expr: min by (namespace) (dapr_component_server_up{namespace="shop",server="postgres"})
+          == 0
+        for: 1m
+        labels:
+          project: shop
+          severity: critical
+      - alert: DaprProjectBrokerDown
+        annotations:
+          description: Run "dapr doctor -k -n shop".
+          summary: Sidecars of shop cannot reach Redis, so events are neither published
+            nor delivered.
+        expr: min by (namespace) (dapr_component_server_up{namespace="shop",server="redis"})
+          == 0
+        for: 1m
+        labels:
+          project: shop
+          severity: critical
+      - alert: DaprProjectDatabaseEmpty
+        annotations:
+          description: Restore a backup. A sidecar that restarts creates an empty table,
+            which ends this alert but not the loss.
+          summary: PostgreSQL has lost the table of the component {{ $labels.component
+            }} of shop.
+        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="shop"})
+          == 1
+        for: 1m
+        labels:
+          project: shop
+          severity: critical
+      - alert: DaprProjectBrokerFillingUp
+        annotations:
+          description: Raise redis.maxMemory, or find the largest backlog with "dapr topics
+            -k -n shop".
+          summary: The Redis of shop uses {{ $value | humanizePercentage }} of its maxmemory,
+            at which it refuses writes.
+        expr: max by (namespace) (dapr_component_server_memory_used_ratio{namespace="shop",server="redis"})
+          > 0.85
+        for: 5m
+        labels:
+          project: shop
+          severity: warning
+      - alert: DaprProjectBacklogOld
+        annotations:
+          description: The app fails on it, or is too slow. "dapr topics -k -n shop -a
+            {{ $labels.app_id }}" shows the backlog.
+          summary: An event of the topic {{ $labels.topic }} has waited {{ $value | humanizeDuration
+            }} for {{ $labels.namespace }}/{{ $labels.app_id }}.
+        expr: max by (namespace, app_id, component, topic) (dapr_component_pubsub_backlog_age_seconds{namespace="shop"})
+          > 900
+        for: 5m
+        labels:
+          project: shop
+          severity: warning
+      - alert: DaprProjectWorkflowsStalled
+        annotations:
+          description: They go on when the cause is removed. "dapr workflow list -k -n
+            {{ $labels.namespace }} -a {{ $labels.app_id }}" shows them.
+          summary: Workflow {{ $labels.workflow_name }} of {{ $labels.namespace }}/{{
+            $labels.app_id }} has {{ $value }} stalled instances ({{ $labels.reason }}).
+        expr: sum by (namespace, app_id, workflow_name, reason) (dapr_runtime_workflow_stalled_instances{namespace="shop"})
+          > 0
+        for: 15m
+        labels:
+          project: shop
+          severity: warning
+      - alert: DaprProjectDeadLetters
+        annotations:
+          description: The sidecar's log has the reason. "dapr topics -k -n {{ $labels.namespace
+            }} -a {{ $labels.app_id }}" shows the dead letters.
+          summary: App {{ $labels.namespace }}/{{ $labels.app_id }} has given up events
+            of the topic {{ $labels.topic }} in {{ $labels.component }}.
+        expr: sum by (namespace, app_id, component, topic) ( (dapr_component_pubsub_dead_letter_count{namespace="shop"}
+          unless last_over_time(dapr_component_pubsub_dead_letter_count{namespace="shop"}[1h]
+          offset 15m)) or increase(dapr_component_pubsub_dead_letter_count{namespace="shop"}[15m]))
+          > 0
+        labels:
+          project: shop
+          severity: warning
+      - alert: DaprProjectServerNotReady
+        annotations:
+          description: Run "dapr doctor -k -n shop".
+          summary: The server {{ $labels.statefulset }} has no ready pod.
+        expr: max by (namespace, statefulset) (kube_statefulset_status_replicas_ready{namespace="shop",statefulset=~"shop-(postgres|redis)"})
+          == 0
+        for: 10m
+        labels:
+          project: shop
+          severity: critical
+      - alert: DaprProjectVolumeFillingUp
+        annotations:
+          description: Raise postgres.size or redis.size, and deploy.
+          summary: The volume {{ $labels.persistentvolumeclaim }} is {{ $value | humanizePercentage
+            }} full, and its server stops when it is full.
+        expr: max by (namespace, persistentvolumeclaim) ( kubelet_volume_stats_used_bytes{namespace="shop",persistentvolumeclaim=~"data-shop-(postgres|redis)-0"}
+          / (kubelet_volume_stats_used_bytes{namespace="shop"} + kubelet_volume_stats_available_bytes{namespace="shop"}))
+          > 0.85
+        for: 5m
+        labels:
+          project: shop
+          severity: warning
+      - alert: DaprProjectVolumeReplaced
+        annotations:
+          description: Its data is gone, unless you have restored a snapshot or a backup.
+            Run "dapr doctor -k -n shop".
+          summary: The claim {{ $labels.persistentvolumeclaim }} has got another volume
+            in the last six hours.
+        expr: count by (namespace, persistentvolumeclaim) (group by (namespace, persistentvolumeclaim,
+          volumename) ( last_over_time(kube_persistentvolumeclaim_info{namespace="shop",persistentvolumeclaim=~"data-shop-(postgres|redis)-0",volumename!=""}[6h])))
+          > 1
+        labels:
+          project: shop
+          severity: critical
+      - alert: DaprProjectBackupOverdue
+        annotations:
+          description: Run "dapr doctor -k -n shop".
+          summary: The backups of shop fail, or do not run.
+        expr: group by (namespace) ( max by (namespace) (kube_cronjob_status_last_schedule_time{namespace="shop",cronjob="shop-backup"})
+          unless max by (namespace) (kube_cronjob_status_last_successful_time{namespace="shop",cronjob="shop-backup"})
+          >= max by (namespace) (kube_cronjob_status_last_schedule_time{namespace="shop",cronjob="shop-backup"})
+          or max by (namespace) (kube_cronjob_next_schedule_time{namespace="shop",cronjob="shop-backup"})
+          < time())
+        for: 2h
+        labels:
+          project: shop
+          severity: warning
+
+---
 # Source: dapr-project/templates/servers.yaml
 apiVersion: v1
 kind: Service
@@ -116,10 +259,13 @@ spec:
         dapr.io/config: shop
         dapr.io/enable-app-health-check: "true"
         dapr.io/enabled: "true"
+        dapr.io/env: DAPR_METRICS_ASK_SERVERS=true
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres-owner,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
         deploy.dapr.io/resources-checksum: 08308e1857e5
         kubectl.kubernetes.io/default-container: app
+        prometheus.io/port: "9090"
+        prometheus.io/scrape: "true"
     spec:
       enableServiceLinks: false
       volumes:
@@ -202,10 +348,13 @@ spec:
         dapr.io/config: shop
         dapr.io/enable-app-health-check: "true"
         dapr.io/enabled: "true"
+        dapr.io/env: DAPR_METRICS_ASK_SERVERS=true
         dapr.io/env-from-secret: PROJECT_POSTGRES=shop-passwords:postgres-owner,PROJECT_REDIS=shop-passwords:redis
         dapr.io/volume-mounts: secret-files:/secrets
         deploy.dapr.io/resources-checksum: 08308e1857e5
         kubectl.kubernetes.io/default-container: app
+        prometheus.io/port: "9090"
+        prometheus.io/scrape: "true"
     spec:
       enableServiceLinks: false
       volumes:
