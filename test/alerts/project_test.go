@@ -167,7 +167,7 @@ func TestAnIdleSidecarShowsItsServers(t *testing.T) {
 	toBroker := servers.NewCable(t, broker)
 	s := rig.StartSidecar(t, "orders", rig.Given{
 		AppPort: rig.ServeApp(t, http.HandlerFunc(serveOrders)), Resources: fmt.Sprintf(storeResources, address, toBroker.Address),
-		Env: []string{"NAMESPACE=shop", symptom.AskServersVariable + "=true"},
+		Program: "daprd-all", Env: []string{"NAMESPACE=shop", symptom.AskServersVariable + "=true"},
 	})
 	p := startPrometheus(t, []target{{"shop", "orders-0", fmt.Sprint("127.0.0.1:", s.MetricsPort)}})
 	await := func(expr string, want int) {

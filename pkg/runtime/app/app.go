@@ -158,6 +158,7 @@ type Channel struct {
 	options  Options
 	address  string
 	app      transport
+	http     *httpApp      // nil for a gRPC app
 	grpc     *grpcApp      // nil for an HTTP app
 	slots    chan struct{} // one value for each running call; nil without a limit
 	health   *Health       // nil without health checks
@@ -193,7 +194,8 @@ func New(o Options) (*Channel, error) {
 		if o.MayBeProxied && !o.Protocol.secure() {
 			o.connect = c.dialPresent
 		}
-		c.app = newHTTPApp(o, c.address)
+		c.http = newHTTPApp(o, c.address)
+		c.app = c.http
 	} else {
 		a, err := newGRPCApp(o, c.address, c.confirmProtocol)
 		if err != nil {

@@ -9,8 +9,8 @@ import (
 // StatusForStranger sends a GET without the token, as a caller other than the sidecar would, and returns the status of
 // the response. No limit, metric or state of the channel counts the request.
 func (c *Channel) StatusForStranger(ctx context.Context, path string) (int, error) {
-	a, isHTTP := c.app.(*httpApp)
-	if !isHTTP {
+	a := c.http
+	if a == nil {
 		return 0, errors.New("the app does not speak HTTP")
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.scheme+"://"+a.address+path, nil)
