@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/backup"
 	"github.com/hyperdapr/dapr/pkg/controlplane/injector"
 	"github.com/hyperdapr/dapr/pkg/controlplane/local"
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
@@ -40,6 +42,12 @@ var roles = []struct {
 	{"local", local.Main},
 	{"relay", relay.Main},
 	{"traces", traces.Main},
+	{"backup", backupMain},
+}
+
+// backupMain adds the standard input, on which a restore gets its backup.
+func backupMain(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer) error {
+	return backup.ProjectMain(ctx, args, env, os.Stdin, stdout, stderr)
 }
 
 // run starts the service that the name of the program or the first argument

@@ -19,9 +19,9 @@ func TestRun(t *testing.T) {
 		out  string
 		err  string
 	}{
-		{"no role", []string{"/bin/controlplane"}, "", "no role given: use one of operator, injector, sentry, placement, scheduler, local, relay, traces"},
+		{"no role", []string{"/bin/controlplane"}, "", "no role given: use one of operator, injector, sentry, placement, scheduler, local, relay, traces, backup"},
 		{"version", []string{"controlplane", "--version"}, version.Version() + "\n", ""},
-		{"help", []string{"controlplane", "--help"}, fmt.Sprintf(usage, "operator, injector, sentry, placement, scheduler, local, relay, traces"), ""},
+		{"help", []string{"controlplane", "--help"}, fmt.Sprintf(usage, "operator, injector, sentry, placement, scheduler, local, relay, traces, backup"), ""},
 		{"version of a role by name", []string{"/x/placement", "--version"}, version.Version() + "\n", ""},
 		{"version of a service", []string{"controlplane", "injector", "--version"}, version.Version() + "\n", ""},
 		{"flag of a service", []string{"/x/injector", "--prot=1"}, "", "unknown flag --prot; did you mean --port?"},

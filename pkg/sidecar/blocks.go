@@ -110,7 +110,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	about := metadata.New(s.describe, &s.extended)
 	stop := shutdownBlock{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }}
 	if s.o.transfer {
-		return []block.Block{rules, s.secrets, states, signer, storemove.NewTransfer(s.movingApp(states), signer), s.ready, about, stop}
+		return []block.Block{rules, s.secrets, states, files, signer, storemove.NewTransfer(s.movingApp(states), signer), s.ready, about, stop}
 	}
 	bindings := binding.New(binding.Options{
 		Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(),

@@ -33,7 +33,7 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 	s.loadWarnings = nil
 	loaded, err := s.source.Load(ctx)
 	if s.o.transfer {
-		loaded = onlyForTransfer(loaded)
+		loaded = onlyForTransfer(loaded, s.o.AppID)
 	}
 	if s.o.Mode == ModeKubernetes && s.settings.Load() == nil {
 		if err := checkProgram(loaded, s.base); err != nil {

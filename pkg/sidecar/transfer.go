@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/blocks/state"
 	"github.com/hyperdapr/dapr/pkg/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -49,14 +50,18 @@ func (s *Sidecar) startPatience() time.Duration {
 }
 
 // onlyForTransfer keeps the state stores, the secret stores and their policies. It removes what would filter or change the
-// CLI's requests.
-func onlyForTransfer(loaded resource.Loaded) resource.Loaded {
+// CLI's requests. The sidecar of a project's backup gets the binary stores in place of the state stores.
+func onlyForTransfer(loaded resource.Loaded, appID string) resource.Loaded {
+	stores := "state"
+	if appID == backupapi.AppID {
+		stores = "binarystore"
+	}
 	loaded.Resources = slices.DeleteFunc(slices.Clone(loaded.Resources), func(r resource.Resource) bool {
 		if _, isPolicy := r.(*resource.Resiliency); isPolicy {
 			return false
 		}
 		c, isComponent := r.(*resource.Component)
-		return !isComponent || !slices.Contains([]string{"state", "secretstores"}, specOf(c).Category())
+		return !isComponent || !slices.Contains([]string{stores, "secretstores"}, specOf(c).Category())
 	})
 	if c := loaded.Configuration; c != nil {
 		c.Spec.API.Allowed, c.Spec.API.Denied = nil, nil

@@ -11,6 +11,6 @@ import (
 func TestATransferKeepsThePoliciesOfTheApp(t *testing.T) {
 	policy, broker := new(resource.Resiliency), new(resource.Component)
 	broker.Spec.Type = "pubsub.redis"
-	kept := onlyForTransfer(resource.Loaded{Resources: []resource.Resource{broker, policy}})
+	kept := onlyForTransfer(resource.Loaded{Resources: []resource.Resource{broker, policy}}, "shop")
 	require.Equal(t, []resource.Resource{policy}, kept.Resources)
 }

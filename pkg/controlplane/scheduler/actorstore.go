@@ -100,6 +100,9 @@ func (s *Scheduler) bindStore(ctx context.Context, call stateapi.BindCall) (bind
 	}
 	own := storeNote{Stores: []string{a.StoreID}}
 	if call.Imported {
+		if a.StoreID == "" { // A restore has not opened the store, so the next one gets the reminders.
+			own = storeNote{}
+		}
 		if err := a.writeStoreNote(ctx, own); err != nil {
 			return binding, err
 		}

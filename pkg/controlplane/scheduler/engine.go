@@ -68,6 +68,7 @@ type engine struct {
 	swept    time.Time
 	hostApps hostApps
 	restored restored
+	captures map[string]*capture // by namespace, as it is in the keys
 
 	writes     []*write
 	writesSize usage
@@ -78,8 +79,9 @@ type engine struct {
 func newEngine(store Store, o Options, m *metrics) *engine {
 	e := &engine{
 		store: store, clock: o.Clock, log: o.Log, metrics: m, notes: o.Notes, hasScaler: o.HasScaler,
-		space:  space{maxTotal: o.MaxMemory, maxNamespace: o.MaxNamespaceMemory},
-		loaded: make(chan struct{}), stopped: make(chan struct{}), joined: make(chan struct{}),
+		space:    space{maxTotal: o.MaxMemory, maxNamespace: o.MaxNamespaceMemory},
+		captures: map[string]*capture{},
+		loaded:   make(chan struct{}), stopped: make(chan struct{}), joined: make(chan struct{}),
 		hasEarlierJob: make(chan struct{}, 1), hasWrites: make(chan struct{}, 1),
 		hasProgress: make(chan struct{}, 1), hasNewHost: make(chan struct{}, 1),
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),

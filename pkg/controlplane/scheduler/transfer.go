@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/stateapi"
@@ -20,7 +22,8 @@ import (
 // maxStoreName limits the ID and the scope of a store, in bytes.
 const maxStoreName = 64
 
-// RegisterEntries adds the service through which an app's sidecars export and import its jobs and reminders.
+// RegisterEntries adds the service through which an app's sidecars export and import its jobs and reminders, and
+// a project's backup those of its namespace.
 // Options.Authorize and Options.GuardReminders apply to it.
 func (s *Scheduler) RegisterEntries(server grpc.ServiceRegistrar) {
 	schedulerapi.Register(server,
@@ -30,16 +33,23 @@ func (s *Scheduler) RegisterEntries(server grpc.ServiceRegistrar) {
 		schedulerapi.Unary(schedulerapi.EntriesBind, s.bindStore),
 		schedulerapi.Unary(schedulerapi.EntriesOrigin, s.origin),
 	)
+	s.registerCaptures(server)
 }
 
 // appEntries are the jobs and reminders as one app sees them with one actor store.
 type appEntries struct {
 	stateapi.Owner
 	engine *engine
+	// ofAllApps says that the caller also lists the entries of the namespace's other apps.
+	ofAllApps bool
 }
 
 func (s *Scheduler) entriesOf(ctx context.Context, o stateapi.Owner) (appEntries, error) {
-	if err := s.authorize(ctx, o.Namespace, o.AppID); err != nil {
+	caller := o.AppID
+	if o.AppID != "" && s.allows(ctx, o.Namespace, backupapi.AppID) == nil {
+		caller = backupapi.AppID
+	}
+	if err := s.authorize(ctx, o.Namespace, caller); err != nil {
 		return appEntries{}, err
 	}
 	if err := storeNoteKey(o).Validate(); err != nil {
@@ -49,7 +59,7 @@ func (s *Scheduler) entriesOf(ctx context.Context, o stateapi.Owner) (appEntries
 		return appEntries{}, status.Errorf(codes.InvalidArgument, "the ID and the scope of a store have at most %d bytes", maxStoreName)
 	}
 	e, err := s.serving(ctx)
-	return appEntries{o, e}, err
+	return appEntries{Owner: o, engine: e}, err
 }
 
 // typeOwner says whom the reminders of an actor type belong to.
@@ -92,6 +102,8 @@ func (a appEntries) selects(t typeOwner, job *entry) (selected bool, warning str
 		return true, ""
 	case owned:
 		return false, "" // listEntries warns, unless an import has moved the other store's data
+	case a.ofAllApps:
+		return false, ""
 	case t.appID == "":
 		return false, fmt.Sprintf("the reminders that other apps have registered for the actor type %q are left out, because the "+
 			"scheduler knows no host of the type; if this app hosts it, run the app once and export again", t.neutral)
@@ -106,7 +118,7 @@ func (s *Scheduler) listEntries(ctx context.Context, call stateapi.ListCall) (st
 	if err != nil {
 		return stateapi.EntriesPage{}, err
 	}
-	page := a.list(call.After)
+	page := a.list(a.engine.scan, call.After)
 	if call.After != "" {
 		return page, nil
 	}
@@ -135,7 +147,7 @@ func (a appEntries) prefixes() []string {
 	return []string{schedulerapi.Prefix(schedulerapi.Reminder, a.Namespace), appKey{a.Namespace, a.AppID}.prefix()}
 }
 
-func (a appEntries) list(after string) (page stateapi.EntriesPage) {
+func (a appEntries) list(scan func(prefix, after string) iter.Seq[*entry], after string) (page stateapi.EntriesPage) {
 	warn := func(text string) {
 		if text != "" && len(page.Warnings) < stateapi.MaxEntries && !slices.Contains(page.Warnings, text) {
 			page.Warnings = append(page.Warnings, text)
@@ -145,7 +157,7 @@ func (a appEntries) list(after string) (page stateapi.EntriesPage) {
 	var routeKey string
 	size := 0
 	for _, prefix := range a.prefixes() {
-		for job := range a.engine.scan(prefix, after) {
+		for job := range scan(prefix, after) {
 			if job.routeKey() != routeKey {
 				routeKey = job.routeKey()
 				owner = a.ownerOf(routeKey)

@@ -22,13 +22,18 @@ import (
 // directConn calls a service without a network, so that it works in virtual time.
 type directConn struct {
 	grpc.ClientConnInterface
-	service *grpc.ServiceDesc
+	services map[string]*grpc.ServiceDesc
 }
 
-func (c *directConn) RegisterService(service *grpc.ServiceDesc, _ any) { c.service = service }
+func (c *directConn) RegisterService(service *grpc.ServiceDesc, _ any) {
+	if c.services == nil {
+		c.services = make(map[string]*grpc.ServiceDesc)
+	}
+	c.services[service.ServiceName] = service
+}
 
 func (c *directConn) Invoke(ctx context.Context, method string, message, response any, _ ...grpc.CallOption) error {
-	for _, m := range c.service.Methods {
+	for _, m := range c.services[schedulerapi.ServiceOf(method)].Methods {
 		if strings.HasSuffix(method, "/"+m.MethodName) {
 			result, err := m.Handler(nil, ctx, func(to any) error { proto.Merge(to.(proto.Message), message.(proto.Message)); return nil }, nil)
 			if err != nil {

@@ -364,6 +364,7 @@ func (e *engine) settle(b *batch, putErr, deleteErr error) {
 		if w.job == nil {
 			e.remove(w.key)
 		} else {
+			e.addToCapture(w.job)
 			e.insert(w.job)
 			e.enqueue(w.job, now)
 		}

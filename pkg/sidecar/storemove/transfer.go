@@ -56,32 +56,33 @@ func (t *Transfer) AwaitCLI(ctx context.Context) error {
 
 // Routes implements block.HTTP.
 func (t *Transfer) Routes() []httpapi.Route {
-	route := func(name, path string, h httpapi.HandlerFunc) httpapi.Route {
-		return httpapi.Route{Methods: []string{http.MethodPost}, Path: path, Group: "state", Version: "v1alpha1", Name: name, Handler: h, Untraced: true}
-	}
 	put := func(compareOnly bool) httpapi.HandlerFunc {
 		return withJSON(func(ctx context.Context, batch stateapi.EntriesBatch) (stateapi.EntriesResult, error) {
 			return t.put(ctx, stateapi.PutCall{EntriesBatch: batch, CompareOnly: compareOnly})
 		})
 	}
 	rows := t.app.States.TransferRoutes(t.checkWorkflowRow)
-	return append(rows,
-		route("KeepTransferAlive", stateapi.AlivePath, func(w http.ResponseWriter, _ *http.Request) error {
+	return append(slices.Concat(rows, t.backupRoutes()),
+		transferRoute("KeepTransferAlive", stateapi.AlivePath, func(w http.ResponseWriter, _ *http.Request) error {
 			goroutine.Wake(t.alive)
 			return httpapi.Empty(w)
 		}),
-		route("ReadEntries", stateapi.ReadEntriesPath, withJSON(t.read)),
-		route("MatchScheduler", stateapi.MatchSchedulerPath, withJSON(t.match)),
-		route("CompareEntries", stateapi.CompareEntriesPath, put(true)),
-		route("WriteEntries", stateapi.WriteEntriesPath, put(false)),
-		route("ReadTargetEntries", stateapi.TargetEntriesPath, withJSON(t.readTarget)),
-		route("DeleteEntries", stateapi.DeleteEntriesPath, withJSON(t.deleteEntries)),
-		route("AllowUnsignedHistories", stateapi.AllowUnsignedPath, onActorStore(t.allowUnsigned)),
-		route("SignHistories", stateapi.SignPath, withJSON(t.sign)),
-		route("BeginImport", stateapi.BeginImportPath, onActorStore(t.begin)),
-		route("FinishImport", stateapi.FinishImportPath, t.serveFinish),
-		route("GetImportStatus", stateapi.ImportStatusPath, t.serveStatus),
+		transferRoute("ReadEntries", stateapi.ReadEntriesPath, withJSON(t.read)),
+		transferRoute("MatchScheduler", stateapi.MatchSchedulerPath, withJSON(t.match)),
+		transferRoute("CompareEntries", stateapi.CompareEntriesPath, put(true)),
+		transferRoute("WriteEntries", stateapi.WriteEntriesPath, put(false)),
+		transferRoute("ReadTargetEntries", stateapi.TargetEntriesPath, withJSON(t.readTarget)),
+		transferRoute("DeleteEntries", stateapi.DeleteEntriesPath, withJSON(t.deleteEntries)),
+		transferRoute("AllowUnsignedHistories", stateapi.AllowUnsignedPath, onActorStore(t.allowUnsigned)),
+		transferRoute("SignHistories", stateapi.SignPath, withJSON(t.sign)),
+		transferRoute("BeginImport", stateapi.BeginImportPath, onActorStore(t.begin)),
+		transferRoute("FinishImport", stateapi.FinishImportPath, t.serveFinish),
+		transferRoute("GetImportStatus", stateapi.ImportStatusPath, t.serveStatus),
 	)
+}
+
+func transferRoute(name, path string, h httpapi.HandlerFunc) httpapi.Route {
+	return httpapi.Route{Methods: []string{http.MethodPost}, Path: path, Group: "state", Version: "v1alpha1", Name: name, Handler: h, Untraced: true}
 }
 
 func (t *Transfer) serveStatus(w http.ResponseWriter, r *http.Request) error {

@@ -141,10 +141,10 @@ postgres_inputs() { "$(postgres_home)/bin/postgres" --version && cat "$here/post
 postgres_image() {
 	local home program
 	home=$(postgres_home)
-	for program in bin/{initdb,postgres,psql,pg_isready,pg_ctl,pg_dump} lib/{plpgsql,dict_snowball}.so; do
+	for program in bin/{initdb,postgres,psql,pg_isready,pg_ctl,pg_dump,pg_restore} lib/{plpgsql,dict_snowball}.so; do
 		install -D "$home/$program" "$root$home/$program"
 	done
-	ln -s "$home"/bin/{initdb,postgres,psql,pg_isready,pg_ctl,pg_dump} "$root/usr/local/bin"
+	ln -s "$home"/bin/{initdb,postgres,psql,pg_isready,pg_ctl,pg_dump,pg_restore} "$root/usr/local/bin"
 	same "${home/lib/share}" ./man
 	install -D -m 644 /usr/share/zoneinfo/UTC "$root/usr/share/zoneinfo/UTC"
 	programs /usr/bin/locale /usr/bin/setpriv

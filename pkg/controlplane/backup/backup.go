@@ -1,8 +1,10 @@
-// Package backup is "controlplane scheduler backup": it exports the scheduler's jobs to a directory on a schedule,
-// and prints these files for a restore.
+// Package backup has the backups that run inside a cluster.
 //
-// It is a service and not a CronJob, so that its volume is bound while Helm waits, it has metrics, and "kubectl exec"
-// can reach the files.
+// Main is "controlplane scheduler backup": it exports the scheduler's jobs to a directory on a schedule, and prints these
+// files for a restore. It is a service and not a CronJob, so that its volume is bound while Helm waits, it has metrics,
+// and "kubectl exec" can reach the files.
+//
+// ProjectMain is "controlplane backup", which saves and restores a Project in the pods of that project's chart.
 package backup
 
 import (

@@ -1,0 +1,129 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
+)
+
+const (
+	// lockTimeout is how long a backup waits for a table that a migration has locked.
+	lockTimeout = "60s"
+	// indexTables are those of the index of workflow instances, which a sidecar builds again.
+	indexTables = "_workflows_v1"
+)
+
+// postgresDatabase is one database of a project. The programs of PostgreSQL must be in the PATH.
+type postgresDatabase struct {
+	part, title, connection string
+
+	// conn has the transaction whose snapshot pg_dump reads.
+	conn     *pgx.Conn
+	snapshot string
+}
+
+// prepare does all that can wait for others, so that takeSnapshot does not. It locks the tables as pg_dump does later,
+// because a snapshot does not keep the rows of a table that is truncated or rewritten meanwhile.
+func (d *postgresDatabase) prepare(ctx context.Context) (err error) {
+	if d.conn, err = pgx.Connect(ctx, d.connection); err != nil {
+		return err
+	}
+	const findTables = `SELECT coalesce('LOCK TABLE ' || string_agg(oid::regclass::text, ', ') || ' IN ACCESS SHARE MODE', '') FROM pg_class
+		WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND has_table_privilege(oid, 'SELECT')
+		AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)`
+	var lock string
+	if err := d.conn.QueryRow(ctx, findTables).Scan(&lock); err != nil {
+		return err
+	}
+	_, err = d.conn.Exec(ctx, "SET idle_in_transaction_session_timeout = 0; SET lock_timeout = '"+lockTimeout+"'")
+	if err != nil {
+		return err
+	}
+	// None of these statements takes a snapshot.
+	_, err = d.conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; "+lock)
+	return err
+}
+
+func (d *postgresDatabase) takeSnapshot(ctx context.Context) error {
+	return d.conn.QueryRow(ctx, "SELECT pg_export_snapshot()").Scan(&d.snapshot)
+}
+
+func (d *postgresDatabase) close(ctx context.Context) {
+	if d.conn != nil {
+		_ = d.conn.Close(ctx) // The transaction has only read.
+	}
+}
+
+func (d *postgresDatabase) dump(ctx context.Context, w *backupapi.Writer) error {
+	defer d.close(ctx)
+	part, err := w.AddPacked(d.part)
+	if err != nil {
+		return err
+	}
+	args := []string{"--format=custom", "--compress=1", "--snapshot=" + d.snapshot, "--lock-wait-timeout=" + lockTimeout, "--dbname=" + d.connection}
+	if d.part == backupapi.PostgresPart {
+		args = append(args, "--exclude-table-data=*"+indexTables+"*")
+	}
+	return runProgram(ctx, nil, part, "pg_dump", args...)
+}
+
+// restore loads a dump in one transaction. On a server that others may share, it drops only what the dump creates.
+func (d *postgresDatabase) restore(ctx context.Context, dump io.Reader, editor *scriptEditor, isShared bool) error {
+	args := []string{"--no-owner", "--no-privileges", "--no-tablespaces", "--file=-"}
+	begin := "BEGIN;\nSET client_min_messages = error;\n"
+	switch {
+	case !isShared:
+		begin += "DROP OWNED BY CURRENT_USER CASCADE;\n"
+	case d.part != backupapi.PostgresPart: // The editor drops the tables of components, whose names change.
+		args = append(args, "--clean", "--if-exists")
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	script, scriptEnd := io.Pipe()
+	edited, editedEnd := io.Pipe()
+	failed := make(chan error, 1)
+	go func() { scriptEnd.CloseWithError(runProgram(ctx, dump, scriptEnd, "pg_restore", args...)) }()
+	go func() {
+		// Without COMMIT, the end of the script undoes the transaction.
+		out := bufio.NewWriterSize(editedEnd, scriptBuffer)
+		_, _ = out.WriteString(begin) // Flush returns the first error.
+		err := editor.edit(out, script)
+		if err == nil {
+			_, _ = out.WriteString("\nCOMMIT;\nANALYZE (SKIP_LOCKED);\n")
+			err = out.Flush()
+		}
+		_ = script.Close()
+		_ = editedEnd.Close()
+		failed <- err
+	}()
+	loadErr := runProgram(ctx, edited, io.Discard, "psql", "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--set=VERBOSITY=terse", "--dbname="+d.connection)
+	_ = edited.Close()
+	editErr := <-failed
+	if errors.Is(editErr, io.ErrClosedPipe) && loadErr != nil {
+		return loadErr
+	}
+	return errors.Join(editErr, loadErr)
+}
+
+// runProgram returns an error with what the program has complained about, and without its arguments, which have a password.
+func runProgram(ctx context.Context, in io.Reader, out io.Writer, name string, args ...string) error {
+	var complaint bytes.Buffer
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Stdin = in
+	cmd.Stdout = out
+	cmd.Stderr = &complaint
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s: %w: %.2000s", name, err, strings.TrimSpace(complaint.String()))
+	}
+	return nil
+}
