@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/backup/clusterbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/backup/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/deploy"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 )
@@ -23,6 +24,7 @@ type options struct {
 
 	namespace, path string
 	timeout         int // seconds
+	project         deploy.ProjectBackup
 }
 
 // NewCmdBackup returns the command "dapr backup".
@@ -30,27 +32,43 @@ func NewCmdBackup(f *cmdutil.Factory) *cobra.Command {
 	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Save the control plane of a Kubernetes cluster to a file",
-		Long: `Save the control plane of a Kubernetes cluster to one file, from which
-"dapr init -k --from-backup" installs it again.
+		Short: "Save a deployed project, or the control plane of a cluster",
+		Long: `With --environment or --run-file, save a deployed project while it runs: its release, its
+state, workflows and jobs, its waiting events and dead letters, and its apps' databases.
+The cluster keeps the backup beside the nightly ones, and --output-file gets a copy. The
+command names what the backup lacks, such as the secrets. "dapr restore" restores it.
 
-The file has the chart's values, the Secrets and ConfigMaps that they name, the certificate
-authority, and the jobs and reminders, also those in PostgreSQL. It has neither your
-apps' manifests nor their state.
+With --kubernetes, save the control plane to one file, from which
+"dapr init -k --from-backup" installs it again. That file has the chart's values, the Secrets
+and ConfigMaps that they name, the certificate authority with its private keys, and the jobs
+and reminders, also those in PostgreSQL. It has neither your apps' manifests nor their state.
+"dapr doctor -k" says when it is out of date.
 
-The file holds private keys and is not encrypted, so only you can read it. If the command
-fails, an earlier file stays as it is. "dapr doctor -k" says when the file is out of date.`,
-		Example: `  dapr backup --kubernetes --output-file cluster.backup
+No file is encrypted, so only you can read it. If the command fails, an earlier file stays
+as it is.`,
+		Example: `  dapr backup -e production --output-file shop.backup
 
-  # Encrypt the file before it reaches the disk
+  # See the backups that the cluster keeps, and copy the newest
+  dapr backup -e production --list
+  dapr backup -e production --backup latest --output-file shop.backup
+
+  # Save the control plane, and encrypt the file before it reaches the disk
   dapr backup --kubernetes --output-file - | gpg --encrypt -r ops > cluster.backup.gpg`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !opts.Kubernetes {
-				return cmdutil.FlagErrorf(`this command needs --kubernetes; "dapr state export --live" backs up a self-hosted app`)
-			}
 			if err := cmdutil.CheckTimeout(opts.timeout); err != nil {
 				return err
+			}
+			if opts.Environment != nil || opts.project.RunFile != "" {
+				return opts.runForProject(cmd)
+			}
+			if !opts.Kubernetes {
+				return cmdutil.FlagErrorf(`this command needs --kubernetes for a control plane, or --environment for a project; "dapr state export --live" backs up a self-hosted app`)
+			}
+			for _, name := range projectFlags {
+				if cmd.Flags().Changed(name) {
+					return cmdutil.FlagErrorf("--%s is for the backup of a project: add --environment or --run-file", name)
+				}
 			}
 			if err := cmdutil.CheckOutputFile(f.IOStreams, opts.path); err != nil {
 				return err
@@ -61,10 +79,11 @@ fails, an earlier file stays as it is. "dapr doctor -k" says when the file is ou
 		},
 	}
 	flags := cmd.Flags()
-	cmdutil.KubernetesFlag(flags, f, "Back up a Kubernetes cluster (required)")
-	flags.StringVarP(&opts.namespace, "namespace", "n", "", "Namespace of the control plane (default: found automatically)")
-	flags.IntVar(&opts.timeout, "timeout", 1800, "Timeout of the backup in seconds")
-	cmdutil.OutputFileFlag(cmd, &opts.path)
+	cmdutil.KubernetesFlag(flags, f, "Back up the control plane of a Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "", "Namespace of the control plane or of the project (default: found automatically)")
+	flags.IntVar(&opts.timeout, "timeout", 1800, "Timeout in seconds of the backup, or for a project of its pod's start (default there: 300)")
+	flags.StringVarP(&opts.path, "output-file", "o", "", "File to write, or - for standard output (required for the control plane)")
+	opts.defineProject(cmd)
 	cmdutil.ClusterFlags(cmd, f)
 	return cmd
 }

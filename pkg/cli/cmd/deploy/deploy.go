@@ -114,7 +114,8 @@ func (opts *options) defineDeployment(cmd *cobra.Command) {
 	flags.BoolVar(&opts.flags.ResetValues, "reset-values", false, "Let the values that only the last deployment was given return to their defaults")
 	flags.BoolVar(&opts.storeLogins, "store-login", true, "Offer to store your login to a private registry in the cluster, for the nodes")
 	flags.BoolVar(&opts.flags.NoStart, "no-start", false, "Leave the apps stopped, as for an import of their state")
-	for _, name := range []string{"values", "set", "reset-values", "no-start"} {
+	flags.BoolVar(&opts.waivers.AllowNoBackup, "allow-no-backup", false, "Run the migrations although the backup before them fails")
+	for _, name := range []string{"values", "set", "reset-values", "no-start", "allow-no-backup"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 }

@@ -1,5 +1,5 @@
 // Package deploy implements the commands that change a deployed project: "dapr deploy", "dapr promote", "dapr rollback",
-// "dapr secrets" and "dapr undeploy".
+// "dapr secrets", "dapr restore" and "dapr undeploy". It also has the part of "dapr backup" that saves a project.
 package deploy
 
 import (
@@ -28,9 +28,12 @@ type target struct {
 	yes     bool
 }
 
-func (t *target) define(cmd *cobra.Command) {
+func (t *target) define(cmd *cobra.Command) { t.defineWith(cmd, "f") }
+
+// defineWith takes the shorthand of --run-file, which may be "".
+func (t *target) defineWith(cmd *cobra.Command, shorthand string) {
 	flags := cmd.Flags()
-	flags.StringVarP(&t.runFile, "run-file", "f", "", "Run file of the project, or its directory (default: the nearest dapr.yaml in this directory or above)")
+	flags.StringVarP(&t.runFile, "run-file", shorthand, "", "Run file of the project, or its directory (default: the nearest dapr.yaml in this directory or above)")
 	flags.StringVarP(&t.namespace, "namespace", "n", "", "Namespace of the project (default: its name, or PROJECT-NAME for a new environment)")
 	flags.IntVar(&t.timeout, "timeout", 300, "Timeout of each wait for pods, in seconds")
 	flags.BoolVarP(&t.yes, "yes", "y", false, "Answer all questions with yes, which waives no safeguard")

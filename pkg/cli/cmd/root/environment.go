@@ -144,7 +144,7 @@ func checkBesideEnvironment(cmd *cobra.Command) error {
 
 // meansNewEnvironment reports whether an unknown name is to become an environment, and is no typo of an existing one.
 func meansNewEnvironment(cmd *cobra.Command, e *environment.Environment) bool {
-	deploys := cmd.Name() == "deploy" && !isTyped(cmd, "export") || isPromote(cmd)
+	deploys := cmd.Name() == "deploy" && !isTyped(cmd, "export") || isPromote(cmd) || slices.Equal(wordsOf(cmd), []string{"restore"})
 	if !deploys {
 		return setsFirstSecret(cmd)
 	}

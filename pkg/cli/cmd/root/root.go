@@ -150,6 +150,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		mtls.NewCmdMTLS(f),
 		upgrade.NewCmdUpgrade(f),
 		backup.NewCmdBackup(f),
+		deploy.NewCmdRestore(f),
 		migrate.NewCmdMigrate(f),
 	)
 	addGroup(cmd, "Maintain the runtime",

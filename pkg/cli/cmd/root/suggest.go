@@ -9,7 +9,6 @@ import (
 
 // commandsFor has the commands for tasks whose usual name is no command.
 var commandsFor = map[string][]string{
-	"restore": {"init --kubernetes --from-backup", "state import", "scheduler import"},
 	"install": {"init"},
 	"start":   {"run"},
 	"up":      {"run -f ."},
@@ -18,7 +17,7 @@ var commandsFor = map[string][]string{
 }
 
 // suggestByMeaning replaces cobra's error about an unknown command, if the word names a task or a nested command. Cobra
-// compares only the spelling, and would offer "restart" for "restore". Other errors are returned unchanged.
+// compares only the spelling, and would offer "uninstall" for "install". Other errors are returned unchanged.
 func suggestByMeaning(root *cobra.Command, args []string, err error) error {
 	if _, _, unknown := root.Find(args); unknown == nil {
 		return err

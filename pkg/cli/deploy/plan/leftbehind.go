@@ -58,6 +58,9 @@ func (p *planner) checkName() {
 
 // leave refuses to leave data behind, unless the user has allowed it.
 func (p *planner) leave(loss, fix string) {
+	if p.Restore != nil { // The backup replaces that data, and the user has been asked.
+		return
+	}
 	if p.LeaveData {
 		p.warn("As --leave-data allows, %s", loss)
 		return

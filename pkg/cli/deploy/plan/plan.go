@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
 	"github.com/hyperdapr/dapr/pkg/resource/inject"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -43,6 +44,8 @@ type Facts struct {
 	Provenance projectchart.Provenance
 	// Promotion is nil unless the images are those of another environment.
 	Promotion *Promotion
+	// Restore is nil unless the revision is for the data of a backup.
+	Restore *Restore
 	// ChangedSecrets has the whole new data of the Secrets that "dapr secrets" changes, by name.
 	ChangedSecrets map[string]map[string][]byte
 	// Cluster is nil for an export.
@@ -130,6 +133,8 @@ type Plan struct {
 	Recreate []string
 	// Grow has the claims that must be enlarged first.
 	Grow []Growth
+	// Target says where a Restore puts the data.
+	Target backupapi.Target
 	// SchedulerClass is the StorageClass for a new control plane, or "".
 	SchedulerClass string
 }
@@ -171,6 +176,7 @@ func (p *planner) plan(ctx context.Context) (*Plan, error) {
 		p.refuseWith(err)
 	default:
 		p.checkRevision()
+		p.planRestore(ctx)
 	}
 	if len(p.obstacles) > 0 {
 		return nil, &RefusalError{Obstacles: p.obstacles}
@@ -204,6 +210,7 @@ func (p *planner) chooseValues() (err error) {
 		p.planAlerts()
 		p.changeApps(p.planSidecarSecrets)
 	}
+	p.planBackups()
 	p.Tree, err = p.Values.Tree()
 	return err
 }

@@ -15,6 +15,8 @@ type Promotion struct {
 	Values projectchart.Values
 	// AllowUntested accepts a working tree whose files differ from those of that revision.
 	AllowUntested bool
+	// IsOfBackup says that the Values are from a backup, which has no record of those files.
+	IsOfBackup bool
 }
 
 // takePromotedImages gives each app the image that it has in the other environment, whatever the values of this one say.
@@ -58,7 +60,7 @@ func (p *planner) checkTested() {
 	paths := union(slices.Collect(maps.Keys(tested.Files)), slices.Collect(maps.Keys(p.Provenance.Files)))
 	changed := strings.Join(slices.DeleteFunc(paths, func(path string) bool { return tested.Files[path] == p.Provenance.Files[path] }), ", ")
 	switch {
-	case changed == "":
+	case changed == "", p.Promotion.IsOfBackup:
 	case p.Promotion.AllowUntested:
 		p.warn("As --allow-untested allows, the images get files that they have not run with in %s: %s", name, changed)
 	case len(tested.Files) == 0:

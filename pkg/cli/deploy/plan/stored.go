@@ -11,10 +11,7 @@ import (
 // servers keep the volumes that they have in current, because a volume cannot shrink. What only the cluster knows, such as
 // the secrets and the runtime's image, is decided again.
 func Stored(name, namespace string, stored, current projectchart.Values) (Facts, error) {
-	stored.Postgres.Size = current.Postgres.Size
-	stored.Postgres.StorageClass = current.Postgres.StorageClass
-	stored.Redis.Size = current.Redis.Size
-	stored.Redis.StorageClass = current.Redis.StorageClass
+	stored = withVolumesOf(stored, current)
 	stored.Environment = current.Environment
 	stored.Apps = maps.Clone(stored.Apps)
 	for appID, app := range stored.Apps {
@@ -31,6 +28,17 @@ func Stored(name, namespace string, stored, current projectchart.Values) (Facts,
 		Overrides: overrides, Flags: Flags{ResetValues: true}, Namespace: namespace, Provenance: stored.Provenance,
 		Images: mapping.Images{Registry: stored.Registry, Architecture: stored.Architecture},
 	}, err
+}
+
+// withVolumesOf returns the stored values with the sizes and the classes of the current volumes.
+func withVolumesOf(stored, current projectchart.Values) projectchart.Values {
+	stored.Postgres.Size = current.Postgres.Size
+	stored.Postgres.StorageClass = current.Postgres.StorageClass
+	stored.Redis.Size = current.Redis.Size
+	stored.Redis.StorageClass = current.Redis.StorageClass
+	stored.Backup.Size = current.Backup.Size
+	stored.Backup.StorageClass = current.Backup.StorageClass
+	return stored
 }
 
 // planProvenance adds what Stored and a promotion need later. It comes before the sidecars lose the variables that no Secret has.

@@ -163,6 +163,7 @@ func Merge(generated Values, o Overrides) (Values, error) {
 	}
 	problems = slices.Concat(problems, checkLimits("postgres", merged.Postgres.Resources), checkLimits("redis", merged.Redis.Resources))
 	problems = append(problems, checkLimits("traces", merged.Traces.Resources)...)
+	problems = append(problems, checkLimits("backup", merged.Backup.Resources)...)
 	if len(problems) > 0 {
 		return merged, &helm.ValuesError{Problems: problems}
 	}

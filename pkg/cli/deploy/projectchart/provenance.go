@@ -18,11 +18,12 @@ const (
 	Deploy       Action = "deploy"
 	Promote      Action = "promote"
 	Rollback     Action = "rollback"
+	Restore      Action = "restore"
 	ChangeSecret Action = "secrets"
 )
 
 // Provenance says where a revision comes from, and has what a rollback or a promotion cannot take from a working tree.
-// No template reads it, so it restarts nothing. A revision of the previous release has none.
+// No pod of an app depends on it, so it restarts nothing. A revision of the previous release has none.
 type Provenance struct {
 	// Action has made the revision with the number Revision. Helm's rollback copies both into a later one.
 	Action   Action `json:"action,omitempty"`

@@ -37,6 +37,7 @@ type Values struct {
 	Manifests []string `json:"manifests,omitempty" generated:"put an object into the directory resources of an environment"`
 
 	Traces Traces `json:"traces,omitzero"`
+	Backup Backup `json:"backup,omitzero"`
 
 	// RuntimeImage contains /controlplane. It is "" if the cluster's control plane is too old to offer one.
 	RuntimeImage       string   `json:"runtimeImage,omitempty"`

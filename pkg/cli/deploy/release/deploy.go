@@ -51,6 +51,10 @@ type Deployment struct {
 	loginAnswers map[string]bool
 	// replacedSecrets has the data that each uploaded Secret had before, by its name.
 	replacedSecrets map[string]map[string][]byte
+	// savedSecrets has the data of the Secrets in the backup that is restored, by their names.
+	savedSecrets map[string]map[string][]byte
+	// hasWarned says that an earlier revision of this command has shown the warnings.
+	hasWarned bool
 	// formerFaults has those of the last ready revision, which a rollback would not cure.
 	formerFaults []podcheck.Fault
 }
@@ -63,6 +67,8 @@ type Waivers struct {
 	AllowUnchecked bool
 	// AllowMissing accepts new pods that lack a workflow, an activity, a worker or a component.
 	AllowMissing bool
+	// AllowNoBackup runs the migrations although the backup before them has failed.
+	AllowNoBackup bool
 }
 
 // Run deploys the project, and reports whether the release has changed.
@@ -113,7 +119,7 @@ func (d *Deployment) preflight(ctx context.Context) (current *helm.Release, err 
 		return nil, err
 	}
 	switch {
-	case d.isStored && d.lacksControlPlane:
+	case d.isStored && d.lacksControlPlane && d.Facts.Restore == nil:
 		return nil, errors.New(`the cluster has no control plane: install it with "dapr init -k", or deploy the project again`)
 	case d.isStored:
 	case d.Facts.Promotion != nil:
@@ -137,6 +143,9 @@ func (d *Deployment) replan(ctx context.Context) error {
 }
 
 func (d *Deployment) showWarnings() {
+	if d.hasWarned {
+		return
+	}
 	for _, warning := range d.plan.Warnings {
 		d.UI.Warning("%s", warning)
 	}

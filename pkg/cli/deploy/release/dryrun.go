@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
 
@@ -94,6 +95,9 @@ func (d *Deployment) textsOf(revision *helm.Release) (map[string]string, error) 
 	objects, err := d.objectsOf(revision)
 	texts := make(map[string]string)
 	for _, o := range objects {
+		if o.GetKind() == "ConfigMap" && o.GetName() == projectchart.BackupName(d.Name) {
+			continue // It has the values, and so would repeat each change.
+		}
 		text, err := yaml.Marshal(o.Object)
 		if err != nil {
 			return nil, err

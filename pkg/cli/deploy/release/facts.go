@@ -112,6 +112,9 @@ func (d *Deployment) readSecrets(ctx context.Context) error {
 		}
 	}
 	d.Facts.Cluster.Secrets = make(map[string]plan.Secret)
+	for name, data := range d.savedSecrets { // A restore creates those that do not exist.
+		d.Facts.Cluster.Secrets[name] = plan.Secret{Data: data}
+	}
 	for _, name := range names {
 		secret, err := d.secret(ctx, d.Namespace, name)
 		if err != nil {

@@ -112,14 +112,14 @@ func (d *Deployment) numberRevision(current *helm.Release) {
 	if current != nil {
 		provenance.Revision = current.Revision + 1
 	}
-	if !d.isStored {
+	if !d.isStored || d.Facts.Restore != nil {
 		provenance.Since = provenance.Revision
 	}
 }
 
 // describe returns what "helm history" and "dapr status" say about the next revision.
 func (d *Deployment) describe() string {
-	if promotion := d.Facts.Promotion; promotion != nil {
+	if promotion := d.Facts.Promotion; promotion != nil && !promotion.IsOfBackup {
 		return "Promotion from " + promotion.From
 	}
 	return cmp.Or(d.description, "Deployment")

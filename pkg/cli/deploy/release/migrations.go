@@ -89,7 +89,9 @@ func (d *Deployment) migrate(ctx context.Context, current *helm.Release) error {
 	if len(pending) == 0 {
 		return d.deleteMigrations(ctx, d.isOutdated)
 	}
-	// The backup belongs here: no migration runs, and at least one follows.
+	if err := d.backUpBeforeMigrations(ctx); err != nil {
+		return err
+	}
 	if err := d.deleteMigrations(ctx, d.isOutdated); err != nil {
 		return err
 	}
@@ -202,7 +204,7 @@ func (d *Deployment) awaitMigration(ctx context.Context, job *batchv1.Job) error
 	}
 }
 
-// jobState is what the cluster says about a migration.
+// jobState is what the cluster says about a migration or a backup.
 type jobState struct {
 	// hasEnded is also true if it has failed.
 	isComplete, hasEnded bool
@@ -213,8 +215,8 @@ type jobState struct {
 }
 
 // stateOf leaves what it cannot read to the timeout.
-func (d *Deployment) stateOf(ctx context.Context, job *batchv1.Job) (s jobState) {
-	live, err := d.Cluster.Clientset.BatchV1().Jobs(d.Namespace).Get(ctx, job.Name, metav1.GetOptions{})
+func (r *Release) stateOf(ctx context.Context, job *batchv1.Job) (s jobState) {
+	live, err := r.Cluster.Clientset.BatchV1().Jobs(r.Namespace).Get(ctx, job.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return jobState{hasEnded: true, failure: "its Job was deleted"}
 	}
@@ -227,12 +229,12 @@ func (d *Deployment) stateOf(ctx context.Context, job *batchv1.Job) (s jobState)
 	if hasEnded(*live) {
 		s = jobState{hasEnded: true, failure: "its pod was deleted"}
 	}
-	pods, err := d.Cluster.Clientset.CoreV1().Pods(d.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(live.Spec.Selector)})
+	pods, err := r.Cluster.Clientset.CoreV1().Pods(r.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(live.Spec.Selector)})
 	if err != nil {
 		return jobState{delay: ": " + err.Error()}
 	}
 	if len(pods.Items) == 0 {
-		if refusal, isRefused := d.Cluster.Refusal(ctx, d.Namespace, job.Name); isRefused {
+		if refusal, isRefused := r.Cluster.Refusal(ctx, r.Namespace, job.Name); isRefused {
 			s.delay = ": " + refusal.String() // The event may be about an earlier Job with this name.
 		}
 		return s
@@ -244,7 +246,7 @@ func (d *Deployment) stateOf(ctx context.Context, job *batchv1.Job) (s jobState)
 		}
 		return s
 	}
-	switch problem, isStuck := d.Cluster.StartProblem(ctx, s.pod); {
+	switch problem, isStuck := r.Cluster.StartProblem(ctx, s.pod); {
 	case !isStuck:
 	case podcheck.IsLasting(problem) && s.pod.Status.Phase == corev1.PodPending:
 		s.failure = problem.String()
@@ -271,7 +273,7 @@ func whyFailed(pod *corev1.Pod) string {
 }
 
 func (d *Deployment) failMigration(ctx context.Context, job *batchv1.Job, state jobState, what string) error {
-	text := printable.Sprintf("the migration %s %s", job.Name, what) + d.logOf(ctx, state.pod)
+	text := printable.Sprintf("the migration %s %s", job.Name, what) + d.logOf(ctx, state.pod, projectchart.AppContainer)
 	var err error
 	if !state.hasEnded {
 		err = d.deleteAll(ctx, "batch/v1", "Job", []string{job.Name})
@@ -279,19 +281,18 @@ func (d *Deployment) failMigration(ctx context.Context, job *batchv1.Job, state 
 	return printable.KeepLines(errors.Join(errors.New(text), err))
 }
 
-// logOf returns the last lines of the container that a pod has reached, to follow a sentence. It may be "".
-func (d *Deployment) logOf(ctx context.Context, pod *corev1.Pod) (text string) {
+// logOf returns the last lines of a container, or of the init container that holds it up, to follow a sentence. It may be "".
+func (r *Release) logOf(ctx context.Context, pod *corev1.Pod, container string) (text string) {
 	if pod == nil {
 		return ""
 	}
-	container := projectchart.AppContainer
 	for _, status := range slices.Backward(pod.Status.InitContainerStatuses) {
 		if end := status.State.Terminated; end == nil || end.ExitCode != 0 {
 			container = status.Name
 		}
 	}
 	options := &corev1.PodLogOptions{Container: container, TailLines: new(int64(migrationLogLines)), LimitBytes: new(int64(migrationLogBytes))}
-	log, err := d.Cluster.Clientset.CoreV1().Pods(d.Namespace).GetLogs(pod.Name, options).DoRaw(ctx)
+	log, err := r.Cluster.Clientset.CoreV1().Pods(r.Namespace).GetLogs(pod.Name, options).DoRaw(ctx)
 	if err != nil || len(log) == 0 { // A container that has not started has none.
 		return ""
 	}

@@ -97,6 +97,7 @@ func isSameVersion(a, b projectchart.Values) bool {
 		v.Environment = ""
 		v.ImagePullSecrets = nil
 		v.RuntimeImage = ""
+		v.Backup.Secrets = nil
 		v.RuntimePullSecrets = nil
 		for _, server := range []*projectchart.Server{&v.Postgres.Server, &v.Redis.Server} {
 			server.Size = ""

@@ -95,6 +95,24 @@ alerts:
   # The names of alerts to leave out.
   disabled: []
 
+backup:
+  # false leaves out the backups, which a release with a bundled server otherwise makes.
+  enabled: true
+  # When to back up, in the time zone of the cluster, which is usually UTC.
+  schedule: "0 3 * * *"
+  # How many of these backups stay.
+  keep: 7
+  # The name of a binary store of the project, which gets a copy of each backup.
+  store: ""
+  # The volume of the backups. The default class is that of the servers.
+  size: 16Gi
+  storageClass: ""
+  resources: {requests: {cpu: 100m, memory: 128Mi}}
+  # "dapr deploy" and "dapr restore" set these three.
+  secrets: []
+  restoring: false
+  bindsClaim: false
+
 postgres:
   # The Components that use the server, without the settings of their connection.
   components: []

@@ -44,6 +44,10 @@
 {{- end }}
 
 {{- $pod := include "appPod" (dict "root" $ "app" $app) | fromJson }}
+{{- /* During a restore, not even an autoscaler can start the app. */}}
+{{- if and $.Values.backup.restoring (semverCompare ">=1.27.0-0" $.Capabilities.KubeVersion.Version) }}
+{{- $_ := set $pod "schedulingGates" (list (dict "name" "deploy.dapr.io/restore")) }}
+{{- end }}
 {{- /* This volume is always mounted, because a new Component reaches the old pods too. */}}
 {{- $files := dict "name" "secret-files" "secret" (dict "secretName" (printf "%s-files" $.Release.Name) "optional" true) }}
 {{- $_ := set $pod "volumes" (append ($pod.volumes | default list) $files) }}

@@ -27,6 +27,7 @@
 {{- range dig "spec" "accessControl" "policies" list $resource }}
 {{- $_ := set . "namespace" (.namespace | default $.Release.Namespace) }}
 {{- end }}
+{{- if include "isForBackups" (dict "root" $ "resource" .) }}{{ $_ := set $resource "scopes" (append .scopes (include "backupAppID" $)) }}{{ end }}
 {{- if eq .kind "Configuration" }}
 {{- with include "tracing" (dict "root" $ "resource" .) | fromJson }}{{ $_ := set $resource "spec" (set ($resource.spec | default dict) "tracing" .) }}{{ end }}
 {{- end }}

@@ -1,0 +1,251 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	kitstrings "github.com/dapr/kit/strings"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// Restore says that a revision is for the data of a backup.
+type Restore struct {
+	*Backup
+	// IsLoading says that the data is yet to be loaded.
+	IsLoading bool
+	// AllowsMissing accepts that the cluster lacks secrets which the saved release had.
+	AllowsMissing bool
+}
+
+// placeValues are those that say where the data is. A restore takes them from the environment as it is today.
+var placeValues = []string{"postgres", "redis", "backup"}
+
+// Facts returns those with which a deployment repeats the saved release in its own namespace. given has the user's
+// present values, and current those of the release that is replaced, if there is one.
+func (b *Backup) Facts(given projectchart.Overrides, current *projectchart.Values) (Facts, error) {
+	stored := b.Values
+	if current != nil {
+		stored = withVolumesOf(stored, *current)
+	}
+	tree, err := stored.Tree()
+	if err != nil {
+		return Facts{}, err
+	}
+	isOfPlace := func(name string) bool {
+		section, _, _ := strings.Cut(name, ".")
+		return slices.Contains(placeValues, section)
+	}
+	places := given.Tree()
+	maps.DeleteFunc(places, func(section string, _ any) bool { return !isOfPlace(section) })
+	if stored, err = projectchart.Read(loader.MergeMaps(tree, places)); err != nil {
+		return Facts{}, err
+	}
+	stored.Overrides = union(stored.Overrides, slices.DeleteFunc(given.Names(), func(name string) bool { return !isOfPlace(name) }))
+	facts, err := Stored(b.Project, b.Namespace, stored, stored)
+	if stored.Environment != "" { // The plan then creates the empty file without which a store does not open.
+		facts.Project.SecretFiles = make(map[string]mapping.SecretFile)
+		for _, store := range mapping.SecretStores(stored) {
+			facts.Project.SecretFiles[store.File()] = mapping.SecretFile{}
+		}
+	}
+	return facts, err
+}
+
+// planRestore decides where the data of the backup goes, and refuses a revision that has no place for a part of it.
+func (p *planner) planRestore(ctx context.Context) {
+	if p.Restore == nil {
+		return
+	}
+	saved, err := p.Restore.components(ctx)
+	if err != nil {
+		p.refuse("the values in the backup: %v", err)
+		return
+	}
+	p.Target = backupapi.Target{SharesPostgres: p.Values.Postgres.Own() != "", SharesRedis: p.Values.Redis.Own() != ""}
+	next := componentsAmong(p.Objects)
+	move := func(part string, from, to projectchart.Server, moveOne func(old, c *resource.Component)) {
+		for _, name := range from.ComponentNames() {
+			old, c := saved[name], next[name]
+			switch {
+			case !p.Restore.Has(part) || old == nil:
+			case c == nil || !slices.Contains(to.ComponentNames(), name) || !isSameType(old, c):
+				p.refuse("the backup has the data of the Component %s (%s), which the project's servers do not have here: add it as it was", name, old.Spec.Type)
+			default:
+				p.checkMovable(old)
+				moveOne(old, c)
+			}
+		}
+	}
+	move(backupapi.PostgresPart, p.Restore.Values.Postgres.Server, p.Values.Postgres.Server, p.moveTables)
+	move(backupapi.RedisPart, p.Restore.Values.Redis.Server, p.Values.Redis.Server, p.moveKeys)
+	p.checkSavedApps()
+	for _, c := range p.Restore.unsaved() {
+		if categoryOf(c) == "state" {
+			p.Target.KeepsJobs = union(p.Target.KeepsJobs, p.appsOf(c))
+		}
+	}
+	if p.Cluster != nil {
+		p.checkRestoreCanRun()
+	}
+}
+
+// components returns those on the project's servers, with the names of their tables and topics, by their own names.
+func (b *Backup) components(ctx context.Context) (map[string]*resource.Component, error) {
+	servers := projectchart.Values{Postgres: b.Values.Postgres, Redis: b.Values.Redis}
+	servers.Postgres.Databases = nil
+	p := &planner{Facts: Facts{Project: &mapping.Project{Name: b.Project}, Namespace: b.Namespace}}
+	var err error
+	if p.Tree, err = servers.Tree(); err != nil {
+		return nil, err
+	}
+	err = p.render(ctx)
+	return componentsAmong(p.Objects), err
+}
+
+func componentsAmong(objects []*unstructured.Unstructured) map[string]*resource.Component {
+	all := make(map[string]*resource.Component)
+	for _, o := range objects {
+		for _, c := range componentsIn([]projectchart.Object{o.Object}) {
+			all[c.Name()] = c
+		}
+	}
+	return all
+}
+
+func isSameType(a, b *resource.Component) bool {
+	return categoryOf(a) == categoryOf(b) && cmp.Or(a.Spec.Version, "v1") == cmp.Or(b.Spec.Version, "v1")
+}
+
+// appsOf returns those of the saved release that load a component.
+func (p *planner) appsOf(c *resource.Component) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.Restore.Values.Apps)), func(appID string) bool { return !c.InScope(appID) })
+}
+
+// checkMovable refuses to move workflows whose rows are bound to their namespace.
+func (p *planner) checkMovable(old *resource.Component) {
+	if p.Restore.Namespace == p.Namespace || !kitstrings.IsTruthy(old.Literal("actorStateStore")) {
+		return
+	}
+	if kitstrings.IsTruthy(old.Literal("encryptActorState")) {
+		p.refuse(`the encrypted workflows in %s are bound to the namespace %s: restore into a namespace of that name, or copy them with "dapr state export" and "import"`,
+			old.Name(), p.Restore.Namespace)
+	}
+	for _, object := range p.Restore.Values.Resources {
+		var config resource.Configuration
+		if object["kind"] == resource.KindConfiguration && projectchart.Convert(object, &config) == nil && config.FeatureEnabled("WorkflowHistorySigning") {
+			p.refuse("the Configuration %s signs workflow histories for the namespace %s, and signatures cannot move: restore into a namespace of that name",
+				config.Name(), p.Restore.Namespace)
+		}
+	}
+}
+
+// plainTable matches a name that PostgreSQL takes as it is, and that the dump has without quotes.
+var plainTable = regexp.MustCompile(`^[a-z_][a-z0-9_]*$`)
+
+// tablesOf returns the table of a state store, or what the tables of another component begin with. It is "" if the app
+// names them.
+func tablesOf(c *resource.Component) string {
+	switch category := categoryOf(c); {
+	case category == "state" && c.Spec.Version == "v2":
+		return c.Literal("tablePrefix") + "state"
+	case category == "state":
+		return cmp.Or(c.Literal("tableName"), "state")
+	case category == "search", category == "vector":
+		return cmp.Or(c.Literal("tablePrefix"), "dapr_"+category+"_")
+	}
+	return ""
+}
+
+func (p *planner) moveTables(old, c *resource.Component) {
+	tables := backupapi.Tables{From: strings.ToLower(tablesOf(old)), To: strings.ToLower(tablesOf(c)), IsState: categoryOf(old) == "state"}
+	staysAsItIs := tables.From == tables.To && !p.Target.SharesPostgres && p.Restore.Namespace == p.Namespace
+	switch {
+	case tables.From == "", staysAsItIs:
+	case !plainTable.MatchString(tables.From) || !plainTable.MatchString(tables.To):
+		p.refuse(`the tables of %s cannot move from %s to %s, because a name has a schema or quotes: copy them with "dapr state export" and "import"`, c.Name(), tables.From, tables.To)
+	default:
+		p.Target.Tables = append(p.Target.Tables, tables)
+	}
+}
+
+func (p *planner) moveKeys(old, c *resource.Component) {
+	fromDB, _ := strconv.Atoi(old.Literal("redisDB")) // The default is 0.
+	toDB, _ := strconv.Atoi(c.Literal("redisDB"))
+	from, to := p.Restore.Namespace, p.Namespace
+	switch categoryOf(old) {
+	case "pubsub":
+		broker := backupapi.Broker{FromDB: fromDB, ToDB: toDB, From: topicPrefixOf(old, from), To: topicPrefixOf(c, to), Consumers: map[string]string{}}
+		for _, appID := range p.appsOf(old) {
+			if former, next := consumerOf(old, from, appID), consumerOf(c, to, appID); former != next {
+				broker.Consumers[former] = next
+			}
+		}
+		p.Target.Brokers = append(p.Target.Brokers, broker)
+	case "state":
+		prefix := cmp.Or(old.Literal("keyPrefix"), "appid")
+		namesNamespace := strings.EqualFold(prefix, "namespace") || strings.Contains(prefix, "{namespace}")
+		switch {
+		case namesNamespace && from != to:
+			p.refuse("the keys of %s begin with the namespace %s: restore into a namespace of that name", c.Name(), from)
+		case !strings.EqualFold(prefix, cmp.Or(c.Literal("keyPrefix"), "appid")):
+			p.refuse("the keys of %s would get another prefix than in the backup: if no other namespace uses that Redis, set the value redis.keyPrefixes.%[1]s to %s", c.Name(), prefix)
+		case fromDB != toDB:
+			p.refuse("the backup has the keys of %s in the database %d of Redis: give it that redisDB", c.Name(), fromDB)
+		}
+	}
+}
+
+func topicPrefixOf(c *resource.Component, namespace string) string {
+	if slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.Contains(c.Literal(p.Name), "{namespace}") }) {
+		return namespace
+	}
+	return ""
+}
+
+func consumerOf(c *resource.Component, namespace, appID string) string {
+	return strings.NewReplacer("{namespace}", namespace+"."+appID, "{appID}", appID).Replace(cmp.Or(c.Literal("consumerID"), appID))
+}
+
+func (p *planner) checkSavedApps() {
+	for _, database := range p.Restore.Values.Postgres.Databases {
+		if p.Restore.Has(backupapi.DatabasePart(string(database))) && !slices.Contains(p.Values.Postgres.Databases, database) {
+			p.refuse(`the backup has the database of %s, which has none here: write "database: true" into the run file`, database)
+		}
+	}
+	for _, appID := range slices.Sorted(maps.Keys(p.Restore.Values.Apps)) {
+		if _, exists := p.Values.Apps[appID]; !exists {
+			p.refuse("the backup has the app %s, which the run file lacks: check out the project as it was", appID)
+		}
+	}
+}
+
+// checkRestoreCanRun also refuses to start apps without a secret that they had. Their activities would fail, and with them
+// the workflows that the restore has brought back.
+func (p *planner) checkRestoreCanRun() {
+	if p.Cluster.HasOldControlPlane && p.Values.RuntimeImage == "" {
+		p.refuse(`the control plane is too old for a restore: run "dapr upgrade -k"`)
+	}
+	if p.Restore.AllowsMissing {
+		return
+	}
+	for _, s := range p.Restore.Values.Backup.Secrets {
+		fix := `first run "dapr deploy --upload-secrets --no-start"`
+		if p.Values.Environment != "" {
+			fix = "set it with " + p.setCommand(s.Key, s.Store, s.AppID)
+		}
+		if !slices.Contains(p.Values.Backup.Secrets, s) {
+			p.refuse("the saved release had the secret %s, which the cluster lacks: %s, or add --allow-missing", s, fix)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package plan_test
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
+	"github.com/hyperdapr/dapr/pkg/resource/inject"
+)
+
+var stripe = plan.Secret{Data: map[string][]byte{"secrets.json": []byte(`{"stripe": "sk_live"}`)}}
+
+// saved returns the file that the CronJob of a version would write, without its data.
+func (v version) saved(t *testing.T) *backupapi.File {
+	t.Helper()
+	facts := v.facts(t)
+	facts.Runtime = inject.Runtime{Image: "dapr:1"}
+	facts.Project.Values.Environment = "production"
+	facts.Cluster.Secrets["shop-files"] = stripe
+	var file bytes.Buffer
+	w := backupapi.NewWriter(&file, "shop", facts.Namespace, time.Now())
+	for _, o := range mustPlan(t, facts).Objects {
+		if text, exists, _ := unstructured.NestedString(o.Object, "data", "values.yaml"); exists {
+			require.NotContains(t, text, "sk_live")
+			part, _ := w.Add(backupapi.ValuesPart)
+			io.WriteString(part, text)
+		}
+	}
+	w.Add(backupapi.PostgresPart)
+	w.Add(backupapi.RedisPart)
+	require.NoError(t, w.Close())
+	f, err := backupapi.Open(bytes.NewReader(file.Bytes()), int64(file.Len()))
+	require.NoError(t, err)
+	return f
+}
+
+func (v version) backup(t *testing.T) *plan.Backup {
+	t.Helper()
+	b, err := plan.ReadBackup(v.saved(t), "shop")
+	require.NoError(t, err)
+	return b
+}
+
+// restoring returns the facts of a restore into the backup's own namespace, which is empty but for the secret.
+func restoring(t *testing.T, b *plan.Backup, set ...string) plan.Facts {
+	t.Helper()
+	given, err := projectchart.ReadOverrides(nil, set)
+	require.NoError(t, err)
+	facts, err := b.Facts(given, nil)
+	require.NoError(t, err)
+	facts.Runtime = inject.Runtime{Image: "dapr:1"}
+	facts.Cluster = &plan.Cluster{Secrets: map[string]plan.Secret{"shop-files": stripe}}
+	facts.Restore = &plan.Restore{Backup: b, IsLoading: true}
+	facts.NoStart = true
+	return facts
+}
+
+func TestARestoreRepeatsTheSavedRelease(t *testing.T) {
+	b := version{set: "apps.orders.replicas=3"}.backup(t)
+	facts := restoring(t, b, "apps.orders.replicas=5")
+	loading := mustPlan(t, facts)
+	assert.True(t, loading.Values.Backup.Restoring)
+	assert.Empty(t, loading.Target.Tables)
+
+	facts.Restore.IsLoading = false
+	facts.NoStart = false
+	started := mustPlan(t, facts)
+	assert.False(t, started.Values.Backup.Restoring)
+	assert.Equal(t, 3, *started.Values.App("orders").Replicas)
+
+	next := version{set: "apps.orders.replicas=3"}.after(t, loading)
+	next.Project.Values.Environment = "production"
+	_, err := plan.Of(t.Context(), next)
+	assert.ErrorContains(t, err, "a restore has not finished")
+}
+
+func TestARestoreNamesWhatItLacks(t *testing.T) {
+	remote := files{"resources/cache.yaml": component("cache", "state.redis", is("redisHost", "cache.example.com:6379"))}
+	b := version{files: remote}.backup(t)
+	assert.Contains(t, strings.Join(b.Lacks(), "\n"), "the state of cache (state.redis)")
+	assert.Contains(t, strings.Join(b.Lacks(), "\n"), "these secrets: stripe in secrets")
+
+	facts := restoring(t, b)
+	assert.Equal(t, []string{"billing", "orders"}, mustPlan(t, facts).Target.KeepsJobs)
+	clear(facts.Cluster.Secrets)
+	_, err := plan.Of(t.Context(), facts)
+	assert.ErrorContains(t, err, `"dapr secrets set -e production stripe"`)
+	facts.Restore.AllowsMissing = true
+	mustPlan(t, facts)
+
+	_, err = plan.ReadBackup(version{}.saved(t), "bank")
+	assert.ErrorContains(t, err, `a backup of the project "shop"`)
+}
+
+func TestARestoreMovesToTheUsersOwnServers(t *testing.T) {
+	target := mustPlan(t, restoring(t, version{}.backup(t), "postgres.connectionSecret=managed", "redis.host=cache:6379")).Target
+	require.Len(t, target.Tables, 1)
+	assert.Equal(t, "dapr_statestore_state", target.Tables[0].From)
+	assert.Regexp(t, "^n[0-9a-f]{8}_dapr_statestore_state$", target.Tables[0].To)
+	assert.Equal(t, []backupapi.Broker{{To: "shop", Consumers: map[string]string{"orders": "shop.orders", "billing": "shop.billing"}}}, target.Brokers)
+	assert.True(t, target.SharesPostgres && target.SharesRedis)
+
+	inRedis := version{files: files{"resources/cache.yaml": component("cache", "state.redis", is("redisHost", "localhost:6379"))}}.backup(t)
+	_, err := plan.Of(t.Context(), restoring(t, inRedis, "redis.host=cache:6379"))
+	assert.ErrorContains(t, err, "redis.keyPrefixes.cache to appid")
+	mustPlan(t, restoring(t, inRedis, "redis.host=cache:6379", "redis.keyPrefixes.cache=appid"))
+}
+
+func TestARestoreIntoAnotherNamespace(t *testing.T) {
+	encrypted := component("statestore", "state.sqlite", is("connectionString", "state.db"), is("actorStateStore", "true"), is("encryptActorState", "true"),
+		is("primaryEncryptionKey", strings.Repeat("ab", 16)))
+	for refusal, c := range map[string]struct{ saved, here version }{
+		"":                                 {},
+		"the data of the Component":        {here: version{files: files{store: sqlite("ledger")}}},
+		"the app billing":                  {here: version{files: files{"dapr.yaml": runFile("shop", "orders")}}},
+		"are bound to the namespace shop:": {saved: version{files: files{store: encrypted}}},
+	} {
+		c.here.namespace = "drill"
+		facts := c.here.facts(t)
+		facts.Restore = &plan.Restore{Backup: c.saved.backup(t), AllowsMissing: true}
+		p, err := plan.Of(t.Context(), facts)
+		if refusal != "" {
+			assert.ErrorContains(t, err, refusal)
+			continue
+		}
+		require.NoError(t, err)
+		assert.Equal(t, []backupapi.Tables{{From: "dapr_statestore_state", To: "dapr_statestore_state", IsState: true}}, p.Target.Tables)
+	}
+}

@@ -1,0 +1,151 @@
+package release
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
+)
+
+// ErrNoBackups means that the release has no CronJob for its backups.
+var ErrNoBackups = errors.New("the release makes no backups")
+
+// backupTemplate returns the CronJob of the backups, or an ErrNoBackups that says why there is none.
+func (r *Release) backupTemplate(ctx context.Context) (*batchv1.CronJob, error) {
+	cron, err := r.Cluster.Clientset.BatchV1().CronJobs(r.Namespace).Get(ctx, projectchart.BackupName(r.Name), metav1.GetOptions{})
+	if !apierrors.IsNotFound(err) {
+		return cron, err
+	}
+	values, err := r.CurrentValues(ctx)
+	var why string
+	switch {
+	case err != nil:
+		return nil, err
+	case values == nil:
+		return nil, ErrNotDeployed
+	case !values.Postgres.IsBundled() && !values.Redis.IsBundled():
+		why = `it has no bundled server. Use the backups of your own servers, and "dapr state export --live" for the jobs`
+	case values.Backup.Enabled != nil && !*values.Backup.Enabled:
+		why = "the value backup.enabled is false"
+	default:
+		why = `it, or the control plane, is older than this program. Run "dapr upgrade -k", and deploy again`
+	}
+	return nil, fmt.Errorf("%w, because %s", ErrNoBackups, why)
+}
+
+// CurrentValues returns those of the newest revision that has not failed, or nil.
+func (r *Release) CurrentValues(ctx context.Context) (*projectchart.Values, error) {
+	current, err := r.open(ctx)
+	if err == nil {
+		current, err = r.lastWorking(ctx, current)
+	}
+	if err != nil || current == nil {
+		return nil, err
+	}
+	values, err := projectchart.Read(current.Values)
+	return &values, err
+}
+
+// BackUp makes a backup in the cluster, as the CronJob does at night, and returns its name. It goes on in the cluster if ctx
+// ends first.
+func (r *Release) BackUp(ctx context.Context, kind backupapi.Kind) (name string, err error) {
+	cron, err := r.backupTemplate(ctx)
+	if err != nil {
+		return "", err
+	}
+	if values, err := r.CurrentValues(ctx); err != nil {
+		return "", err
+	} else if values != nil && values.Backup.Restoring {
+		return "", fmt.Errorf(`%w while a restore is unfinished: run "dapr restore" again`, ErrNoBackups)
+	}
+	name = backupapi.Name(kind, time.Now())
+	job := backupJob(cron, backupapi.Save, name)
+	// The CronJob then records the success, which "dapr status" and "dapr doctor" read.
+	job.OwnerReferences = []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: cron.Name, UID: cron.UID, Controller: new(true)}}
+	job.Annotations = map[string]string{"cronjob.kubernetes.io/instantiate": "manual"}
+	return name, r.step("Backing up "+r.Name, func() error {
+		started, err := r.startBackupJob(ctx, job)
+		if err != nil {
+			return err
+		}
+		return r.awaitBackupJob(ctx, started, func(s jobState) bool { return s.isComplete })
+	})
+}
+
+// backUpBeforeMigrations saves what the migrations are about to change. A first deployment has nothing to save.
+func (d *Deployment) backUpBeforeMigrations(ctx context.Context) error {
+	if values, err := d.CurrentValues(ctx); err != nil || values == nil {
+		return err
+	}
+	name, err := d.BackUp(ctx, backupapi.Migration)
+	switch {
+	case errors.Is(err, ErrNoBackups):
+		d.UI.Warning("The migrations run without a backup: %v", err)
+	case err != nil && d.AllowNoBackup && ctx.Err() == nil:
+		d.UI.Warning("As --allow-no-backup allows, the migrations run although %v", err)
+	case err != nil:
+		return fmt.Errorf("%w\nThe migrations need that backup. To run them without one, add --allow-no-backup", err)
+	default:
+		d.UI.Info(`To undo the migrations, and all later changes of the data, give "dapr restore" the flag --backup %s`, name)
+	}
+	return nil
+}
+
+// Shelf is a pod that has the backups which the cluster keeps.
+type Shelf struct{ pod *backupPod }
+
+// OpenShelf calls use while that pod runs.
+func (r *Release) OpenShelf(ctx context.Context, use func(Shelf) error) error {
+	return r.withBackupPod(ctx, func(pod *backupPod) error { return use(Shelf{pod}) })
+}
+
+// List returns the backups, with the newest first.
+func (s Shelf) List(ctx context.Context) (all []backupapi.Stored, err error) {
+	var out bytes.Buffer
+	if err := s.pod.run(ctx, nil, &out, backupapi.List); err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(out.Bytes(), &all)
+	return all, err
+}
+
+// Copy writes the content of a backup.
+func (s Shelf) Copy(ctx context.Context, name string, to io.Writer) error {
+	return s.pod.run(ctx, nil, to, backupapi.Print, name)
+}
+
+// Secrets returns the backupapi.SecretsPart: the data of the Secrets that "dapr secrets" and --upload-secrets write, by
+// their names. A restore makes new passwords for the servers.
+func (r *Release) Secrets(ctx context.Context, values projectchart.Values) ([]byte, error) {
+	all := make(map[string]map[string][]byte)
+	for _, name := range r.userSecrets(values) {
+		secret, err := r.secret(ctx, r.Namespace, name)
+		if err != nil {
+			return nil, err
+		}
+		if secret != nil {
+			all[name] = secret.Data
+		}
+	}
+	return json.Marshal(all)
+}
+
+func (r *Release) userSecrets(values projectchart.Values) []string {
+	names := []string{projectchart.FilesSecret(r.Name)}
+	for appID := range values.Apps {
+		names = append(names, projectchart.EnvSecret(r.Name, appID))
+	}
+	slices.Sort(names)
+	return names
+}
