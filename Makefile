@@ -244,6 +244,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench StateMove -benchtime 1x -timeout 1h ./test/bench $(if $(ROWS),-moved-rows $(ROWS))
+	$(SETTINGS) $(TEST) -run '^$$' -bench ProjectBackup -benchtime 1x -timeout 1h ./test/bench $(if $(WORKFLOWS),-saved-workflows $(WORKFLOWS))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Reencrypt -benchtime 1x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Search -benchtime 200x -timeout 1h ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Vectors -benchtime 200x -timeout 2h ./test/bench $(if $(VECTORS),-vectors $(VECTORS))

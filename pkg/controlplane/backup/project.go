@@ -133,12 +133,7 @@ func (p *Project) Restore(ctx context.Context, f *backupapi.File, target backupa
 		}
 	}
 	p.Report("Restoring the jobs and reminders")
-	for _, appID := range p.Apps {
-		if err := p.restoreJobs(ctx, f, appID, target); err != nil {
-			return fmt.Errorf("restore the jobs and reminders of %s: %w", appID, err)
-		}
-	}
-	return nil
+	return p.restoreJobs(ctx, f, target)
 }
 
 // checkRoom refuses a backup of which a part would be left out.

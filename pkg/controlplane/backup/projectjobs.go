@@ -80,24 +80,34 @@ func (c *jobCapture) save(ctx context.Context, w *backupapi.Writer) error {
 }
 
 // restoreJobs deletes the entries from after the backup, which belong to state that is gone. For example, the reminder of a
-// later order would find no order, or one that has got its ID again.
-func (p *Project) restoreJobs(ctx context.Context, f *backupapi.File, appID string, target backupapi.Target) error {
-	if !f.Has(backupapi.JobsPart(appID)) {
-		return nil
-	}
-	replaces := !slices.Contains(target.KeepsJobs, appID)
-	if replaces {
+// later order would find no order, or one that has got its ID again. It deletes those of all apps first, because an
+// actor type may have moved to another app since.
+func (p *Project) restoreJobs(ctx context.Context, f *backupapi.File, target backupapi.Target) error {
+	saved := slices.DeleteFunc(slices.Clone(p.Apps), func(appID string) bool { return !f.Has(backupapi.JobsPart(appID)) })
+	for _, appID := range saved {
+		if slices.Contains(target.KeepsJobs, appID) {
+			continue
+		}
 		if err := p.deleteJobs(ctx, appID); err != nil {
-			return err
+			return fmt.Errorf("delete the jobs and reminders of %s: %w", appID, err)
 		}
 	}
+	for _, appID := range saved {
+		if err := p.addJobs(ctx, f, appID); err != nil {
+			return fmt.Errorf("restore the jobs and reminders of %s: %w", appID, err)
+		}
+	}
+	return nil
+}
+
+// addJobs stores the entries that the scheduler lacks.
+func (p *Project) addJobs(ctx context.Context, f *backupapi.File, appID string) error {
 	err := f.Read(backupapi.JobsPart(appID), func(batches io.Reader) error {
 		for in := json.NewDecoder(batches); ; {
 			call := stateapi.PutCall{Owner: p.owner(appID)}
 			if err := in.Decode(&call.EntriesBatch); err != nil {
 				return err
 			}
-			call.Overwrite = replaces
 			if err := p.Scheduler(ctx, schedulerapi.EntriesPut, call, nil); err != nil {
 				return err
 			}

@@ -36,8 +36,25 @@ func ReadBackup(f *backupapi.File, project string) (*Backup, error) {
 		return nil, fmt.Errorf("its values: %w", err)
 	}
 	b := &Backup{Manifest: f.Manifest}
+	if b.Values, err = projectchart.Read(tree); err != nil {
+		return nil, err
+	}
+	restoreNulls(tree, b.Values.Overrides)
 	b.Values, err = projectchart.Read(tree)
 	return b, err
+}
+
+// restoreNulls puts back each null with which the user has removed a default, such as defaults.resources.requests.cpu. Helm
+// drops both before a template sees the values, and the default would return.
+func restoreNulls(tree helm.Values, given []string) {
+	for _, name := range given {
+		path := strings.Split(name, ".")
+		isRemovable := slices.Contains(path, "resources") || slices.Contains(path, "securityContext")
+		_, hasParent := tree.Lookup(path[:len(path)-1]...)
+		if _, exists := tree.Lookup(path...); isRemovable && hasParent && !exists {
+			tree.Put(nil, path...)
+		}
+	}
 }
 
 // planBackups sets the generated values of the backups.
@@ -60,6 +77,20 @@ func (p *planner) planBackups() {
 	if p.Cluster.LastValues.Backup.Restoring && !backup.Restoring && p.Restore == nil {
 		p.leave("a restore has not finished, so the apps would start with a part of their data", `Run "dapr restore" again`)
 	}
+}
+
+// howToRestore begins the advice for a store that moves from a bundled server to the user's own. It is "" for any other.
+func (p *planner) howToRestore(old Store) string {
+	if p.Cluster == nil || p.Cluster.LastValues.RuntimeImage == "" {
+		return ""
+	}
+	last := p.Cluster.LastValues
+	leavesPostgres := old.InPostgres && last.Postgres.IsBundled() && p.Values.Postgres.Own() != ""
+	leavesRedis := slices.Contains(last.Redis.ComponentNames(), old.Name) && last.Redis.IsBundled() && p.Values.Redis.Own() != ""
+	if !leavesPostgres && !leavesRedis {
+		return ""
+	}
+	return `To move all data at once, stop what calls the apps, run "dapr backup" with --output-file, and "dapr restore" with that file and these values. Otherwise: `
 }
 
 // componentsIn returns the Components among the objects of some values.

@@ -44,6 +44,7 @@ func (p *planner) checkManifests() {
 func (p *planner) warnOfTwin(other Other) {
 	isSameProject := other.Name == p.Project.Name && p.Values.Environment != ""
 	switch {
+	case p.Restore != nil: // Its data comes from the backup.
 	case isSameProject && slices.Contains(p.Project.OtherEnvironments, other.Namespace):
 	case isSameProject:
 		p.warn(`This project also runs in the namespace %s, of whose data the environment %s gets none. To make that deployment an environment, create one with --namespace %[1]s`,

@@ -29,7 +29,7 @@ func (p *planner) checkData() {
 		if old.is("pubsub") {
 			what = "the events that wait in "
 		}
-		p.leave(fmt.Sprintf("%s would lose %s%s, because %s", strings.Join(cutOff, " and "), what, old.Name, p.changeOf(old)), p.howToCarry(old))
+		p.leave(fmt.Sprintf("%s would lose %s%s, because %s", strings.Join(cutOff, " and "), what, old.Name, p.changeOf(old)), p.howToRestore(old)+p.howToCarry(old))
 	}
 }
 

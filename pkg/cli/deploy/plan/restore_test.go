@@ -65,7 +65,8 @@ func restoring(t *testing.T, b *plan.Backup, set ...string) plan.Facts {
 }
 
 func TestARestoreRepeatsTheSavedRelease(t *testing.T) {
-	b := version{set: "apps.orders.replicas=3"}.backup(t)
+	const set = "apps.orders.replicas=3 defaults.securityContext.seccompProfile=null"
+	b := version{set: set}.backup(t)
 	facts := restoring(t, b, "apps.orders.replicas=5")
 	loading := mustPlan(t, facts)
 	assert.True(t, loading.Values.Backup.Restoring)
@@ -76,10 +77,15 @@ func TestARestoreRepeatsTheSavedRelease(t *testing.T) {
 	started := mustPlan(t, facts)
 	assert.False(t, started.Values.Backup.Restoring)
 	assert.Equal(t, 3, *started.Values.App("orders").Replicas)
+	assert.Nil(t, started.Values.Defaults.SecurityContext["seccompProfile"])
 
-	next := version{set: "apps.orders.replicas=3"}.after(t, loading)
+	moved := version{set: set + " postgres.connectionSecret=managed"}.after(t, started)
+	_, err := plan.Of(t.Context(), moved)
+	assert.ErrorContains(t, err, "To move all data at once")
+
+	next := version{set: set}.after(t, loading)
 	next.Project.Values.Environment = "production"
-	_, err := plan.Of(t.Context(), next)
+	_, err = plan.Of(t.Context(), next)
 	assert.ErrorContains(t, err, "a restore has not finished")
 }
 

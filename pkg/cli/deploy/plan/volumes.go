@@ -63,7 +63,7 @@ func (p *planner) losses() int { return p.Last.Losses + min(len(p.lostVolumes())
 // planLosses refuses to go on without a volume, or else restarts the apps.
 func (p *planner) planLosses() {
 	for _, server := range p.lostVolumes() {
-		fix := "If you have restored it from a snapshot, deploy with --leave-data"
+		fix := `To return to a backup, run "dapr restore". If you have restored it from a snapshot, deploy with --leave-data`
 		if server == "postgres" {
 			fix += fmt.Sprintf(`. To restore exports, deploy with --leave-data --no-start, run "dapr state import -k -n %s -a APP -f FILE --replace" for each app, `+
 				"and deploy again", p.Namespace)

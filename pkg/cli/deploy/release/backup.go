@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
@@ -100,6 +102,34 @@ func (d *Deployment) backUpBeforeMigrations(ctx context.Context) error {
 		d.UI.Info(`To undo the migrations, and all later changes of the data, give "dapr restore" the flag --backup %s`, name)
 	}
 	return nil
+}
+
+// replaceUnusedBackupClaim deletes the claim of the backups if it has never had a volume, and the next revision wants
+// another one. Kubernetes changes neither the class nor the size of such a claim.
+func (d *Deployment) replaceUnusedBackupClaim(ctx context.Context) error {
+	name := projectchart.BackupName(d.Name)
+	specIn := func(objects []*unstructured.Unstructured) any {
+		i := slices.IndexFunc(objects, func(o *unstructured.Unstructured) bool {
+			return o.GetKind() == "PersistentVolumeClaim" && o.GetName() == name
+		})
+		if i < 0 {
+			return nil
+		}
+		return objects[i].Object["spec"]
+	}
+	if wanted := specIn(d.plan.Objects); wanted == nil || reflect.DeepEqual(wanted, specIn(d.Facts.Cluster.Installed)) {
+		return nil
+	}
+	claim, err := d.Cluster.Clientset.CoreV1().PersistentVolumeClaims(d.Namespace).Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil
+	case err != nil:
+		return fmt.Errorf("read the claim of the backups: %w", err)
+	case claim.Spec.VolumeName != "" || claim.Labels[instanceLabel] != d.Name:
+		return nil
+	}
+	return d.deleteAll(ctx, "v1", "PersistentVolumeClaim", []string{name})
 }
 
 // Shelf is a pod that has the backups which the cluster keeps.

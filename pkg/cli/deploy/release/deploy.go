@@ -237,6 +237,9 @@ func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
 			return err
 		}
 	}
+	if err := d.replaceUnusedBackupClaim(ctx); err != nil {
+		return err
+	}
 	if err := d.growVolumes(ctx); err != nil {
 		return err
 	}

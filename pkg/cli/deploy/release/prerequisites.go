@@ -18,6 +18,9 @@ import (
 
 // isPrerequisite reports whether the pod of a migration may need an object of the release.
 func (d *Deployment) isPrerequisite(o *unstructured.Unstructured) bool {
+	if o.GetName() == projectchart.BackupName(d.Name) {
+		return false
+	}
 	isOfServer := o.GetName() == plan.ServerName(d.Name, "postgres")
 	return isOfServer || slices.Contains([]string{"ServiceAccount", "ConfigMap", "Secret", "PersistentVolumeClaim"}, o.GetKind())
 }
