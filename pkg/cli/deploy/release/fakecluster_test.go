@@ -71,7 +71,7 @@ func (c withDiscovery) Discovery() discovery.DiscoveryInterfaces { return c.real
 
 // serveDiscovery lists the kinds of the release, and says that each of its objects exists.
 func serveDiscovery(w http.ResponseWriter, r *http.Request) {
-	kinds := map[string][]string{"v1": {"Service"}, "apps/v1": {"Deployment"}, "networking.k8s.io/v1": {"NetworkPolicy"}, "dapr.io/v1alpha1": {"Component", "Configuration"}}
+	kinds := map[string][]string{"v1": {"ConfigMap", "Service"}, "apps/v1": {"Deployment"}, "networking.k8s.io/v1": {"NetworkPolicy"}, "dapr.io/v1alpha1": {"Component", "Configuration"}}
 	version := strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/apis/"), "/api/")
 	var body any = map[string]string{"gitVersion": "v1.33.0", "apiVersion": "v1", "kind": "Any"}
 	switch {
