@@ -36,7 +36,7 @@ FROM generate_series(1, %d) n, generate_series(1, 12) event`
 // pg_restore with the same compression. It leaves out what only a cluster has: the start of pods, and the network.
 func BenchmarkProjectBackup(b *testing.B) {
 	ctx := b.Context()
-	b.Setenv("PATH", filepath.Dir(servers.PostgresProgram(b, "initdb"))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	b.Setenv("PATH", filepath.Dir(servers.PostgresProgram(b, "pg_dump"))+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	run := func(program string, args ...string) string {
 		out, err := command(ctx, program, args...).CombinedOutput()
 		require.NoError(b, err, "%s", out)

@@ -104,7 +104,7 @@ func (p *project) pod() (*rig.Sidecar, func(in []byte, args ...string) []byte) {
 	work := p.t.TempDir()
 	require.NoError(p.t, os.WriteFile(filepath.Join(work, "values.yaml"), []byte("{}"), 0o600))
 	env := []string{
-		"PATH=" + filepath.Dir(servers.PostgresProgram(p.t, "initdb")), "DAPR_HTTP_PORT=" + port, "DAPR_API_TOKEN=token", "NAMESPACE=" + p.namespace,
+		"PATH=" + filepath.Dir(servers.PostgresProgram(p.t, "pg_dump")), "DAPR_HTTP_PORT=" + port, "DAPR_API_TOKEN=token", "NAMESPACE=" + p.namespace,
 		"BACKUP_PROJECT=shop", "BACKUP_APPS=shop", "BACKUP_VALUES=" + filepath.Join(work, "values.yaml"), "BACKUP_WORK_DIR=" + work,
 		"BACKUP_DIR=" + p.t.TempDir(), "BACKUP_KEEP=1", "BACKUP_STORE=archive", "BACKUP_POSTGRES=" + p.postgres, "BACKUP_REDIS=" + p.redis,
 	}

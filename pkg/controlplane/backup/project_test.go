@@ -48,7 +48,7 @@ type cluster struct {
 func newCluster(t *testing.T, namespace string) *cluster {
 	t.Helper()
 	tier.Second(t, "needs PostgreSQL and Redis")
-	t.Setenv("PATH", filepath.Dir(servers.PostgresProgram(t, "initdb"))+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	t.Setenv("PATH", filepath.Dir(servers.PostgresProgram(t, "pg_dump"))+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	superuser := servers.Postgres(t)
 	admin, err := pgx.Connect(t.Context(), superuser)
 	require.NoError(t, err)
