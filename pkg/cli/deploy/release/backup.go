@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
 )
@@ -86,8 +87,8 @@ func (r *Release) BackUp(ctx context.Context, kind backupapi.Kind) (name string,
 }
 
 // backUpBeforeMigrations saves what the migrations are about to change. A first deployment has nothing to save.
-func (d *Deployment) backUpBeforeMigrations(ctx context.Context) error {
-	if values, err := d.CurrentValues(ctx); err != nil || values == nil {
+func (d *Deployment) backUpBeforeMigrations(ctx context.Context, current *helm.Release) error {
+	if last, err := d.lastWorking(ctx, current); err != nil || last == nil {
 		return err
 	}
 	name, err := d.BackUp(ctx, backupapi.Migration)

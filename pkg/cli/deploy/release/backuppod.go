@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -167,10 +168,15 @@ func (r *Release) withBackupPod(ctx context.Context, use func(*backupPod) error)
 	return use(started)
 }
 
+// An executor runs a program in a pod, as kubernetes.Client does.
+type executor interface {
+	Exec(ctx context.Context, command kubernetes.Command) error
+}
+
 // run executes a command of package backupapi.
 func (p *backupPod) run(ctx context.Context, in io.Reader, out io.Writer, args ...string) error {
 	program := podcheck.Container(p.pod, projectchart.BackupContainer).Command
-	return p.Cluster.Exec(ctx, kubernetes.Command{
+	return cmp.Or[executor](p.executor, p.Cluster).Exec(ctx, kubernetes.Command{
 		Namespace: p.Namespace, Pod: p.pod.Name, Container: projectchart.BackupContainer, Args: slices.Concat(program, args), In: in, Out: out,
 	})
 }

@@ -89,7 +89,7 @@ func (d *Deployment) migrate(ctx context.Context, current *helm.Release) error {
 	if len(pending) == 0 {
 		return d.deleteMigrations(ctx, d.isOutdated)
 	}
-	if err := d.backUpBeforeMigrations(ctx); err != nil {
+	if err := d.backUpBeforeMigrations(ctx, current); err != nil {
 		return err
 	}
 	if err := d.deleteMigrations(ctx, d.isOutdated); err != nil {

@@ -39,6 +39,8 @@ type Release struct {
 	Timeout time.Duration
 
 	helm helm.Runner
+	// executor is nil for the Cluster.
+	executor executor
 }
 
 // errDeclined means that the user, a check or Helm has refused the change.
