@@ -132,7 +132,7 @@ func isRefusal(status int) bool {
 }
 
 func errExposed(format string, args ...any) error {
-	return apierror.New("ERR_HEALTH_NOT_READY", http.StatusPreconditionFailed, codes.FailedPrecondition, format, args...)
+	return apierror.New("ERR_HEALTH_ROUTES_OPEN", http.StatusPreconditionFailed, codes.FailedPrecondition, format, args...)
 }
 
 func errUndecided(reason string) error {

@@ -98,6 +98,7 @@ func TestProjectAlertsFire(t *testing.T) {
 		{"servers restart, and a backup runs", series{databaseUp: "1x179 0", readyPods: "1x177 0x2", scheduled: "60x120 7200x59"}, nil},
 		{"everything is broken", broken, all},
 		{"no backup has ever succeeded", series{succeeded: "_"}, overdue},
+		{"backups are suspended", series{nextRun: "_", "kube_cronjob_spec_suspend" + ofBackup: "1x180"}, overdue},
 		{"backups do not begin", series{nextRun: "600x180"}, overdue},
 	} {
 		s := scenario{name: c.name, series: maps.Clone(healthyProject)}

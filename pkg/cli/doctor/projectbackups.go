@@ -18,7 +18,7 @@ func checkProjectBackups(ctx context.Context, s *snapshot) ([]Finding, error) {
 			return []Finding{backupFinding(p, backups, s.Now())}, nil
 		case len(p.data.Volumes) > 0 && s.runs(p):
 			return []Finding{warn("the project %s has no scheduled backup", p).WithEffect("its data exists only on the volumes of its servers").
-				WithFix("deploy it again with backups")}, nil
+				WithFix(`deploy it again, without the value backup.enabled=false, and after "dapr upgrade -k" if the control plane is older than this program`)}, nil
 		}
 		return nil, nil
 	})
@@ -31,13 +31,14 @@ func backupFinding(p project, b *health.Backups, now time.Time) Finding {
 	}
 	const effect = "a restore would lose everything since then"
 	const look = "find the cause: kubectl describe cronjob/%s-backup -n %s, and the log of its last pod"
+	const resume = `if "dapr restore" was interrupted, run it again; otherwise: kubectl patch cronjob/%s-backup -n %s -p '{"spec":{"suspend":false}}'`
 	switch {
 	case b.Suspended && b.IsOverdue(now):
 		return problem("the backups of the project %s have stopped, because their CronJob is suspended; %s", p, last).WithEffect(effect).
-			WithFix(`kubectl patch cronjob/%s-backup -n %s -p '{"spec":{"suspend":false}}'`, p.Name, p.Namespace)
+			WithFix(resume, p.Name, p.Namespace)
 	case b.Suspended:
 		return warn("the CronJob of the backups of the project %s is suspended; %s", p, last).
-			WithFix(`kubectl patch cronjob/%s-backup -n %s -p '{"spec":{"suspend":false}}'`, p.Name, p.Namespace)
+			WithFix(resume, p.Name, p.Namespace)
 	case b.Failed:
 		return problem("the last scheduled backup of the project %s has failed; %s", p, last).WithEffect(effect).WithFix(look, p.Name, p.Namespace)
 	case b.IsOverdue(now):

@@ -89,7 +89,7 @@ func TestOnlyAFinalVerdictOnAHostNameEndsTheWait(t *testing.T) {
 	} {
 		sidecar := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(status)
-			fmt.Fprint(w, `{"errorCode": "ERR_HEALTH_NOT_READY", "message": "the reason"}`)
+			fmt.Fprint(w, `{"errorCode": "ERR_HEALTH_ROUTES_OPEN", "message": "the reason"}`)
 		}))
 		dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", sidecar.Listener.Addr().String()) }
 		err := askExposure(t.Context(), dial, symptom.ExposurePath, "web")

@@ -203,7 +203,8 @@ data:
           unless max by (namespace) (kube_cronjob_status_last_successful_time{namespace="shop",cronjob="shop-backup"})
           >= max by (namespace) (kube_cronjob_status_last_schedule_time{namespace="shop",cronjob="shop-backup"})
           or max by (namespace) (kube_cronjob_next_schedule_time{namespace="shop",cronjob="shop-backup"})
-          < time())
+          < time() or max by (namespace) (kube_cronjob_spec_suspend{namespace="shop",cronjob="shop-backup"})
+          == 1)
         for: 2h
         labels:
           project: shop

@@ -85,14 +85,15 @@ groups:
         annotations:
           summary: The claim {{ $labels.persistentvolumeclaim }} has got another volume in the last six hours.
           description: Its data is gone, unless you have restored a snapshot or a backup. Run "dapr doctor -k -n NAMESPACE".
-      # The first half finds a run that has not succeeded, and the second one a run that has not begun.
+      # It finds a run that has not succeeded, a run that has not begun, and a suspended schedule.
       - alert: DaprProjectBackupOverdue
         expr: >-
           group by (namespace) (
           max by (namespace) (kube_cronjob_status_last_schedule_time{namespace="NAMESPACE",cronjob="PROJECT-backup"})
           unless max by (namespace) (kube_cronjob_status_last_successful_time{namespace="NAMESPACE",cronjob="PROJECT-backup"})
           >= max by (namespace) (kube_cronjob_status_last_schedule_time{namespace="NAMESPACE",cronjob="PROJECT-backup"})
-          or max by (namespace) (kube_cronjob_next_schedule_time{namespace="NAMESPACE",cronjob="PROJECT-backup"}) < time())
+          or max by (namespace) (kube_cronjob_next_schedule_time{namespace="NAMESPACE",cronjob="PROJECT-backup"}) < time()
+          or max by (namespace) (kube_cronjob_spec_suspend{namespace="NAMESPACE",cronjob="PROJECT-backup"}) == 1)
         for: 2h
         labels: {severity: warning}
         annotations:

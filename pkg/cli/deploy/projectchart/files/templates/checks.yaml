@@ -24,7 +24,7 @@
 {{- if and $app.port (hasKey $app.env "APP_API_TOKEN") (not (hasKey $app.annotations "dapr.io/app-token-secret")) }}
 {{- $found = append $found "env.APP_API_TOKEN: the sidecar would send another token; remove it, or name a Secret with your own in the annotation dapr.io/app-token-secret" }}
 {{- end }}
-{{- range $name, $value := pick $own "port" "service" "autoscaled" "startupProbe" "readinessProbe" "livenessProbe" }}
+{{- range $name, $value := pick $own "port" "service" "host" "autoscaled" "startupProbe" "readinessProbe" "livenessProbe" }}
 {{- if and $own.migration $value }}{{ $found = append $found (printf "%s: the app is a migration, which runs once and serves nothing; remove this value" $name) }}{{ end }}
 {{- end }}
 {{- if and $app.database (hasKey $app.env "DATABASE_URL") }}
