@@ -69,7 +69,7 @@ func (c *jobCluster) respond(r *http.Request) any {
 		return "relation exists\n"
 	case name == "pods":
 		return corev1.PodList{Items: []corev1.Pod{c.podOf(strings.TrimPrefix(r.URL.Query().Get("labelSelector"), "job="))}}
-	case name == "deployments" || name == "statefulsets" || name == "events":
+	case name == "deployments" || name == "statefulsets" || name == "events" || name == "secrets": // Helm has its releases in Secrets.
 		return "{}"
 	case name == "jobs" && r.Method == http.MethodPost:
 		job := new(batchv1.Job)
