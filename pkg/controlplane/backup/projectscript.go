@@ -117,7 +117,9 @@ func (e *scriptEditor) editLine(line []byte) []byte {
 
 func (e *scriptEditor) beginSection(name, kind string) {
 	e.isData = kind == "TABLE DATA"
-	if !e.isOfComponents {
+	// Only a superuser may comment on an extension that it has created.
+	e.isSkipped = kind == "COMMENT" && strings.HasPrefix(name, "EXTENSION ")
+	if !e.isOfComponents || e.isSkipped {
 		return
 	}
 	e.owner = nil
@@ -128,12 +130,11 @@ func (e *scriptEditor) beginSection(name, kind string) {
 			e.owner = &e.tables[i]
 		}
 	}
-	// Only a superuser may comment on an extension that it has created.
-	isUnwanted := strings.Contains(name, indexTables) || kind == "COMMENT" && strings.HasPrefix(name, "EXTENSION ")
+	isIndex := strings.Contains(name, indexTables)
 	isForeign := e.isShared && e.owner == nil && kind != "EXTENSION"
-	e.isSkipped = isUnwanted || isForeign
+	e.isSkipped = isIndex || isForeign
 	// Sidecars create the table of their migrations themselves.
-	if isForeign && !isUnwanted && kind == "TABLE" && name != "dapr_metadata" {
+	if isForeign && !isIndex && kind == "TABLE" && name != "dapr_metadata" {
 		e.report(backupapi.WarningPrefix+"The table %s is not restored, because it belongs to no store, and other namespaces may have one of that name on your server. "+
 			"Unzip the backup, and load it from %s with pg_restore", name, backupapi.PostgresPart)
 	}

@@ -27,6 +27,8 @@ a||dapr.internal.live.a.workflow||1	||dapr.internal.live. state
 \.
 -- Name: state state_workflows_v1_insert; Type: TRIGGER; Schema: public; Owner: -
 CREATE TRIGGER state_workflows_v1_insert;
+-- Name: EXTENSION vector; Type: COMMENT; Schema: -; Owner: -
+COMMENT ON EXTENSION vector IS 'vectors';
 `
 
 func edited(script string, target backupapi.Target, to string) (string, error) {
