@@ -258,6 +258,28 @@ func TestNoOrderIsLostWhileItMovesBetweenTheServers(t *testing.T) {
 	}
 }
 
+func TestAnEventThatIsHandledAfterTheSnapshotsReturns(t *testing.T) {
+	c := newCluster(t, "shop")
+	require.NoError(t, c.redis.XGroupCreateMkStream(t.Context(), "placed", "orders", "0").Err())
+	c.publish("placed", "1")
+	var handling sync.WaitGroup
+	call := c.Scheduler
+	c.Scheduler = func(ctx context.Context, method schedulerapi.Method, in, out any) error {
+		if method == backupapi.EndCapture { // The databases have their snapshots, which lack all that the handler does.
+			handling.Go(func() { c.consume("placed", func(string) {}) })
+			time.Sleep(300 * time.Millisecond)
+		}
+		return call(ctx, method, in, out)
+	}
+	f := c.save()
+	handling.Wait()
+
+	require.NoError(t, c.Restore(t.Context(), f, backupapi.Target{}))
+	var orders []string
+	c.consume("placed", func(order string) { orders = append(orders, order) })
+	require.Equal(t, []string{"1"}, orders)
+}
+
 func TestARestoreIntoAnotherNamespaceOnSharedServers(t *testing.T) {
 	const workflow = "orders||dapr.internal.%s.orders.workflow||a||metadata"
 	ctx := t.Context()
