@@ -86,7 +86,11 @@ func TestGrownProjectsKeepTheirDataApart(t *testing.T) {
 			m.runProject(t, "clone", func() {
 				m.checkEmpty(t)
 				m.sh(t, `echo '{"supplier-key": "key-of-the-clone"}' >clone/secrets.json`)
-				assert.Contains(t, m.sh(t, "dapr invoke -a stock -m key"), "key-of-the-clone")
+				// The new file restarts the apps.
+				eventually.Within(t, eventually.Limit, func() bool {
+					key, _ := m.command("dapr invoke -a stock -m key").Output()
+					return strings.Contains(string(key), "key-of-the-clone")
+				}, "the clone has its own key")
 			})
 
 			m.runProject(t, "my-shop", func() {
