@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -153,7 +154,7 @@ func (s *yearStory) invoke(t *testing.T, app string, args ...string) string {
 	return s.dapr(t, append([]string{"invoke", "-e", "production", "-a", app}, args...)...)
 }
 
-// ofApps returns a field of the pods of production's apps that are not ending.
+// ofApps returns a field of the apps' pods that are not ending. The selector is empty, or begins with a comma.
 func (s *yearStory) ofApps(t *testing.T, namespace, selector, field string) string {
 	t.Helper()
 	return s.kubectl(t, "get", "pods", "-n", namespace, "-l", "app.kubernetes.io/component=app"+selector, "-o",
@@ -168,7 +169,7 @@ const (
 func (s *yearStory) staging(t *testing.T, _ cluster) {
 	s.dapr(t, "lint")
 	s.restrictedProject(t, stagingSpace)
-	s.setSecret(t, "staging", "sk_staging")
+	s.setSecret(t, "staging", "sk_staging", "--context", "kubeone")
 	s.dapr(t, "deploy", "-e", "staging", "--image-registry", s.registry, "--yes")
 	require.Equal(t, billingReport{Stripe: "sk_staging", Sales: []string{}, Migrations: 1}, s.report(t, "staging"))
 	require.Contains(t, s.dapr(t, "deploy", "-e", "staging"), "up to date")
@@ -184,7 +185,7 @@ func (s *yearStory) addCertificate(t *testing.T) {
 func (s *yearStory) production(t *testing.T, _ cluster) {
 	s.restrictedProject(t, productionSpace)
 	s.addCertificate(t)
-	s.setSecret(t, "production", "sk_live_1")
+	s.setSecret(t, "production", "sk_live_1", "--context", "kubeone")
 	s.dapr(t, "promote", "staging", "production", "--yes")
 	require.Equal(t, s.ofApps(t, stagingSpace, "", podImage), s.ofApps(t, productionSpace, "", podImage))
 	require.Equal(t, billingReport{Stripe: "sk_live_1", Sales: []string{}, Migrations: 1}, s.report(t, "production"))
@@ -220,7 +221,9 @@ func (s *yearStory) samePromotion(t *testing.T, _ cluster) {
 }
 
 func (s *yearStory) rotation(t *testing.T, _ cluster) {
-	s.setSecret(t, "production", "sk_live_2")
+	orders := s.ofApps(t, productionSpace, ",app.kubernetes.io/name=orders", podName)
+	s.setSecret(t, "production", "sk_live_2", "--used-by", "billing")
+	require.Equal(t, orders, s.ofApps(t, productionSpace, ",app.kubernetes.io/name=orders", podName))
 	require.Equal(t, "sk_live_2", s.report(t, "production").Stripe)
 	require.Equal(t, "sk_staging", s.report(t, "staging").Stripe)
 	list := s.dapr(t, "secrets", "list", "-e", "production")
@@ -274,8 +277,9 @@ func (s *yearStory) await(t *testing.T, want string, args ...string) {
 func (s *yearStory) seeing(t *testing.T, _ cluster) {
 	s.dapr(t, "invoke", "-e", "staging", "-a", "orders", "-m", "orders", "-f", "order.json")
 	s.await(t, "Invoice for order hat-1", "logs", "-e", "staging", "-a", "billing")
-	s.await(t, "orders", "trace", "-e", "staging")
-	require.Regexp(t, `[0-9a-f]{32}`, s.dapr(t, "workflow", "explain", "-e", "staging", "-a", "orders", "hat-1"))
+	trace := regexp.MustCompile(`[0-9a-f]{32}`).FindString(s.dapr(t, "workflow", "explain", "-e", "staging", "-a", "orders", "hat-1"))
+	require.NotEmpty(t, trace)
+	s.await(t, "billing", "trace", "-e", "staging", trace)
 
 	s.daprFails(t, "invoke", "-e", "staging", "-a", "billing", "-m", "crash")
 	s.await(t, "The printer is on fire", "logs", "-e", "staging", "-a", "billing")
