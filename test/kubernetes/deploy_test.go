@@ -320,7 +320,7 @@ func (s *shopStory) deletion(t *testing.T, c cluster) {
 	require.NotContains(t, c.dapr(t, "jobs", "-k", "-n", s.name), "piano-2")
 }
 
-// restore follows the guide.
+// restore follows the reference on moving data.
 func (s *shopStory) restore(t *testing.T, c cluster) {
 	c.dapr(t, s.args("--upload-secrets", "--no-start")...)
 	require.Contains(t, c.kubectl(t, "exec", "-n", s.name, "shop-postgres-0", "--", "sh", "-c", `PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -U postgres -c '\dt'`), "Did not find")
