@@ -72,6 +72,7 @@ var suites = []suite{
 	{dir: "embed/..."},
 	{dir: "pkg/..."},
 	{dir: "pkg/cli/cmdutil", needs: "installers", left: "zsh and PowerShell"},
+	{dir: "pkg/controlplane/backup", left: "the backup of a project, in PostgreSQL and Redis"},
 	{dir: "pkg/controlplane/scheduler/pgstore", needs: "servers", left: "PgBouncer, TLS and the faults of the database"},
 	{dir: "pkg/drivers/all", left: "the comparison of lint with the sidecar for every setting"},
 	{dir: "pkg/drivers/vector/postgresql", needs: "servers", left: "pgvector"},
