@@ -141,7 +141,9 @@ func TestABackupMovesAProjectsOpenWorkToAnotherNamespace(t *testing.T) {
 		require.Equal(t, 200, added.Status, added.Body)
 	}
 	addNote(a, "red")
-	deadLetters := func(a *app) string { return a.Call("GET", topicapi.Path+"/events/events?topic=bad&of="+topicapi.DeadLetters, "").Body }
+	deadLetters := func(a *app) string {
+		return a.Call("GET", topicapi.Path+"/events/events?topic=bad&of="+topicapi.DeadLetters, "").Body
+	}
 	a.Await("the dead letter", func() bool { return strings.Contains(deadLetters(a), "poison") })
 
 	for _, name := range []string{"20300106T030000Z-nightly.backup", "20300107T030000Z-nightly.backup"} {
