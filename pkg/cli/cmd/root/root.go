@@ -29,7 +29,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/migrate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/mtls"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/newcmd"
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/publish"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/reset"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/resources"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/restart"
@@ -39,7 +38,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/status"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/stop"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/storecmd"
-	"github.com/hyperdapr/dapr/pkg/cli/cmd/subscribe"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/testcmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/trace"
@@ -123,8 +121,8 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	)
 	addGroup(cmd, "Call apps and work with their data",
 		invoke.NewCmdInvoke(f),
-		publish.NewCmdPublish(f),
-		subscribe.NewCmdSubscribe(f),
+		topics.NewCmdPublish(f),
+		topics.NewCmdSubscribe(f),
 		withList(topics.NewCmdTopics(f)),
 		state.NewCmdState(f),
 		storecmd.NewCmdSearch(f),

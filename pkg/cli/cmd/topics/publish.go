@@ -1,5 +1,4 @@
-// Package publish implements "dapr publish".
-package publish
+package topics
 
 import (
 	"bytes"
@@ -15,6 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/protocol/joinapi"
 )
+
+// This file implements "dapr publish".
 
 // NewCmdPublish returns the command "dapr publish".
 func NewCmdPublish(f *cmdutil.Factory) *cobra.Command {

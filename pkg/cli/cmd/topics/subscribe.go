@@ -1,5 +1,4 @@
-// Package subscribe implements "dapr subscribe".
-package subscribe
+package topics
 
 import (
 	"cmp"
@@ -14,6 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
+
+// This file implements "dapr subscribe".
 
 type subscribeOptions struct {
 	*cmdutil.Factory
