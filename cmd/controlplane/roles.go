@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
-	"github.com/hyperdapr/dapr/pkg/controlplane/relay"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
@@ -40,7 +39,7 @@ var roles = []struct {
 	{"placement", placement.Main},
 	{"scheduler", schedulerservice.Main},
 	{"local", local.Main},
-	{"relay", relay.Main},
+	{"relay", relayRole},
 	{"traces", traces.Main},
 	{"backup", backupMain},
 }

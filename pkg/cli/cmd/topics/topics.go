@@ -1,4 +1,4 @@
-// Package topics implements "dapr topics".
+// Package topics implements "dapr topics", "dapr publish" and "dapr subscribe".
 package topics
 
 import (

@@ -1,5 +1,4 @@
-// Package relay is the role that takes the sidecar's place in the pod in which "dapr deploy" checks new code.
-package relay
+package main
 
 import (
 	"context"
@@ -13,20 +12,21 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 )
 
-// Main relays the ports in args to "dapr deploy". It has already printed the error that it returns.
-func Main(ctx context.Context, args []string, _ service.LookupEnv, stdout, stderr io.Writer) error {
+// relayRole takes the sidecar's place in the pod in which "dapr deploy" checks new code, and relays the ports in args to
+// that command. It has already printed the error that it returns.
+func relayRole(ctx context.Context, args []string, _ service.LookupEnv, stdout, stderr io.Writer) error {
 	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
 		_, err := fmt.Fprintln(stdout, "Usage: controlplane relay PORT...\n\nRelays ports of a pod to \"dapr deploy\", which starts this role itself.")
 		return err
 	}
-	err := serve(ctx, args)
+	err := serveRelay(ctx, args)
 	if err != nil {
 		fmt.Fprintln(stderr, "relay:", err)
 	}
 	return err
 }
 
-func serve(ctx context.Context, ports []string) error {
+func serveRelay(ctx context.Context, ports []string) error {
 	if len(ports) == 0 {
 		return service.Usagef("give the ports to relay, such as 3500 50001")
 	}
