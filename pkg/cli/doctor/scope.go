@@ -38,7 +38,7 @@ func (s *snapshot) scope() []Finding {
 			WithFix("correct --namespace or DAPR_NAMESPACE")}
 	case s.apps != "":
 		return []Finding{info("only the control plane and the apps of the namespace %s are checked", s.apps).
-			WithFix("to check all apps, leave out --namespace and DAPR_NAMESPACE")}
+			WithFix("to check all apps, give -k without --namespace and DAPR_NAMESPACE")}
 	}
 	return nil
 }

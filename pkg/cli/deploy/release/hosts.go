@@ -78,6 +78,9 @@ func askExposure(ctx context.Context, dial func(context.Context) (net.Conn, erro
 
 // showHosts says where the apps respond, and to which address their DNS records must lead if the cluster knows it.
 func (d *Deployment) showHosts(ctx context.Context) {
+	if d.Facts.NoStart {
+		return
+	}
 	for _, host := range d.plan.Hosts {
 		address := "the address of the cluster's ingress controller"
 		if gateway := d.plan.Values.Ingress.Gateway; gateway != "" {
