@@ -70,16 +70,17 @@ func (e *scriptEditor) edit(out *bufio.Writer, script io.Reader) error {
 			rest, err = in.ReadBytes('\n')
 			line = append(line, rest...)
 		}
-		if err != nil && !errors.Is(err, io.EOF) {
+		isLast := errors.Is(err, io.EOF)
+		if err != nil && !isLast {
 			return err
 		}
 		if _, err := out.Write(e.editLine(line)); err != nil {
 			return err
 		}
-		if err != nil && e.inRows {
+		if isLast && e.inRows {
 			return io.ErrUnexpectedEOF
 		}
-		if err != nil {
+		if isLast {
 			return nil
 		}
 	}

@@ -28,8 +28,8 @@ type CaptureCall struct {
 	ID string `json:"id"`
 }
 
-// SchedulerPath, followed by one of SchedulerMethods, is a POST with which the sidecar passes a call on to the scheduler.
-// It responds with 501 if it has no scheduler.
+// SchedulerPath precedes one of SchedulerMethods in a POST, with which the sidecar passes a call on to the scheduler.
+// The sidecar responds with 501 if it has no scheduler.
 const SchedulerPath = "/v1.0-alpha1/transfer/call/"
 
 // SchedulerMethods returns the methods that the sidecar passes on.

@@ -123,7 +123,7 @@ func TestStoredValuesRenderWhatTheWorkingTreeWould(t *testing.T) {
 	tree := v.after(t, first)
 	tree.Cluster.Secrets["shop-env-orders"] = plan.Secret{Data: map[string][]byte{"TOKEN": []byte("live")}}
 	want := mustPlan(t, tree)
-	require.NotEqual(t, first.Manifest, want.Manifest)
+	require.NotEqual(t, want.Manifest, first.Manifest)
 
 	stored, err := plan.Stored("shop", "shop", first.Values, first.Values)
 	require.NoError(t, err)

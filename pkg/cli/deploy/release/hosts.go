@@ -60,7 +60,7 @@ func askExposure(ctx context.Context, dial func(context.Context) (net.Conn, erro
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
 	res, err := transport.RoundTrip(req)
 	if err != nil {
-		return nil //nolint:nilerr // The sidecar may still be starting.
+		return nil // The sidecar may still be starting.
 	}
 	defer res.Body.Close()
 	switch res.StatusCode {

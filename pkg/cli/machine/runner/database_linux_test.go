@@ -48,7 +48,7 @@ func TestCLIWithADatabase(t *testing.T) {
 // unprivileged returns a directory with a copy of this program, and a user other than root who can use both.
 func unprivileged(t *testing.T) (root string, as *syscall.Credential) {
 	t.Helper()
-	root, err := os.MkdirTemp("", "database-") // Other users cannot open t.TempDir.
+	root, err := os.MkdirTemp("", "database-") //nolint:usetesting // Other users cannot open t.TempDir.
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(root) })
 	program, err := os.ReadFile("/proc/self/exe")
