@@ -30,6 +30,7 @@ var exceptions = map[string]string{
 	"app: dapr run --terminal":      "it chooses one of the apps of a run file, and --app-id names a single app",
 	"app: dapr test calls --from":   "a call has two apps",
 	"app: dapr test calls --to":     "a call has two apps",
+	"output: dapr backup --output":  "-o names the file, as in the exports",
 	"list: dapr list":               "it is the word itself",
 	"list: dapr actor reminders":    `"dapr actor list" lists the actors; "dapr jobs list --filter actor" lists reminders`,
 	"empty: dapr binarystore list":  `the list is the field "files", beside the token of the next page`,
@@ -63,7 +64,7 @@ func TestCommonForms(t *testing.T) {
 				if f.Name == "limit" {
 					checkLimit(t, p, cmd)
 				}
-				if f.Shorthand == "o" || f.Name == "output" {
+				if (f.Shorthand == "o" || f.Name == "output") && applies("output", path, f.Name) {
 					checkOutput(t, path, f)
 				}
 			})

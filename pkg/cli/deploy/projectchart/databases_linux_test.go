@@ -36,6 +36,7 @@ func TestEachUserReachesOnlyItsOwnDatabase(t *testing.T) {
 		assert.NoError(t, err)
 		assert.Empty(t, out)
 	}
+	create("app_first") // A server of the previous release has not run the owner's script.
 	out, err := run("", "sh", "-c", projectchart.OwnerScript)
 	require.NoError(t, err, out)
 

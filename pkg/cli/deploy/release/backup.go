@@ -21,10 +21,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
 )
 
-// ErrNoBackups means that the release has no CronJob for its backups.
-var ErrNoBackups = errors.New("the release makes no backups")
+var (
+	// ErrNoBackups means that the user's values leave the release without a CronJob for its backups.
+	ErrNoBackups = errors.New("the release makes no backups")
 
-// backupTemplate returns the CronJob of the backups, or an ErrNoBackups that says why there is none.
+	errNoBackupsYet = errors.New(`the release makes no backups yet, because an older release of the CLI or the control plane has deployed it: ` +
+		`run "dapr upgrade -k" unless you have, and then deploy the project once without a migration`)
+)
+
+// backupTemplate returns the CronJob of the backups, or an error that says why there is none.
 func (r *Release) backupTemplate(ctx context.Context) (*batchv1.CronJob, error) {
 	cron, err := r.Cluster.Clientset.BatchV1().CronJobs(r.Namespace).Get(ctx, projectchart.BackupName(r.Name), metav1.GetOptions{})
 	if !apierrors.IsNotFound(err) {
@@ -42,7 +47,7 @@ func (r *Release) backupTemplate(ctx context.Context) (*batchv1.CronJob, error) 
 	case values.Backup.Enabled != nil && !*values.Backup.Enabled:
 		why = "the value backup.enabled is false"
 	default:
-		why = `it, or the control plane, is older than this program. Run "dapr upgrade -k", and deploy again`
+		return nil, errNoBackupsYet
 	}
 	return nil, fmt.Errorf("%w, because %s", ErrNoBackups, why)
 }
@@ -70,7 +75,7 @@ func (r *Release) BackUp(ctx context.Context, kind backupapi.Kind) (name string,
 	if values, err := r.CurrentValues(ctx); err != nil {
 		return "", err
 	} else if values != nil && values.Backup.Restoring {
-		return "", fmt.Errorf(`%w while a restore is unfinished: run "dapr restore" again`, ErrNoBackups)
+		return "", errors.New(`the release makes no backups while a restore is unfinished: run "dapr restore" again`)
 	}
 	name = backupapi.Name(kind, time.Now())
 	job := backupJob(cron, backupapi.Save, name)

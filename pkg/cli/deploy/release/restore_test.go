@@ -180,4 +180,7 @@ func TestTheMigrationsNeedTheirBackup(t *testing.T) {
 	require.NoError(t, c.objects.BatchV1().CronJobs("shop").Delete(t.Context(), "shop-backup", metav1.DeleteOptions{}))
 	require.NoError(t, c.command().backUpBeforeMigrations(t.Context(), current))
 	assert.Contains(t, c.screen.String(), "it has no bundled server")
+
+	current.Values.Put([]any{map[string]any{"kind": "Component"}}, "postgres", "components") // as the previous release has deployed it
+	require.ErrorContains(t, c.command().backUpBeforeMigrations(t.Context(), current), "once without a migration")
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# During an upgrade, the server's old pod may lack the user dapr, so each failure is retried.
+# The server may still be starting, so each failure is retried.
 until PGCONNECT_TIMEOUT=2 psql --username postgres --dbname postgres --no-psqlrc --quiet --output /dev/null --set ON_ERROR_STOP=1 \
   --set name="$DATABASE_NAME" --set password="$DATABASE_PASSWORD" <<'SQL'
 SET search_path = pg_catalog;
@@ -7,6 +7,8 @@ SET search_path = pg_catalog;
 SET log_min_error_statement = panic;
 -- The pods of all apps may start at once.
 SELECT pg_advisory_lock(hashtext('the databases of apps'));
+-- A migration runs before the server's new pod, and a server of an earlier release lacks this role.
+SELECT 'CREATE ROLE dapr' WHERE to_regrole('dapr') IS NULL \gexec
 GRANT CONNECT, TEMPORARY ON DATABASE postgres TO dapr;
 REVOKE ALL ON DATABASE postgres, template1 FROM PUBLIC;
 SELECT format('CREATE ROLE %I', :'name') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'name') \gexec
