@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -52,7 +53,13 @@ func (b *Backup) Facts(given projectchart.Overrides, current *projectchart.Value
 		return Facts{}, err
 	}
 	stored.Overrides = union(stored.Overrides, slices.DeleteFunc(given.Names(), func(name string) bool { return !isOfPlace(name) }))
+	var warnings []string
+	if store := stored.Backup.Store; store != "" && !b.hasComponent(store) {
+		stored.Backup.Store = b.Values.Backup.Store
+		warnings = append(warnings, fmt.Sprintf("The saved release has no Component %s, so backups reach that store again only after the next deployment", store))
+	}
 	facts, err := Stored(b.Project, b.Namespace, stored, stored)
+	facts.Project.Warnings = warnings
 	if stored.Environment != "" { // The plan then creates the empty file without which a store does not open.
 		facts.Project.SecretFiles = make(map[string]mapping.SecretFile)
 		for _, store := range mapping.SecretStores(stored) {
@@ -60,6 +67,10 @@ func (b *Backup) Facts(given projectchart.Overrides, current *projectchart.Value
 		}
 	}
 	return facts, err
+}
+
+func (b *Backup) hasComponent(name string) bool {
+	return slices.ContainsFunc(componentsIn(b.Values.Resources), func(c *resource.Component) bool { return c.Name() == name })
 }
 
 // planRestore decides where the data of the backup goes, and refuses a revision that has no place for a part of it.

@@ -89,6 +89,12 @@ func TestARestoreRepeatsTheSavedRelease(t *testing.T) {
 	assert.ErrorContains(t, err, "a restore has not finished")
 }
 
+func TestABackupFromBeforeTheObjectStoreIsRestored(t *testing.T) {
+	p := mustPlan(t, restoring(t, version{}.backup(t), "backup.store=offsite"))
+	assert.Empty(t, p.Values.Backup.Store)
+	assert.Contains(t, p.Warnings, "The saved release has no Component offsite, so backups reach that store again only after the next deployment")
+}
+
 func TestARestoreNamesWhatItLacks(t *testing.T) {
 	remote := files{"resources/cache.yaml": component("cache", "state.redis", is("redisHost", "cache.example.com:6379"))}
 	b := version{files: remote}.backup(t)
