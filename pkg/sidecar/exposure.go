@@ -27,7 +27,7 @@ const (
 // exposureBlock serves symptom.ExposurePath. As the startup probe of an app, that check keeps a host name away from every
 // pod that would open the sidecar's routes to the internet.
 type exposureBlock struct {
-	*Sidecar
+	sidecar *Sidecar
 	// bindingRoutes returns the paths at which the app gets the events of input bindings.
 	bindingRoutes func() []string
 }
@@ -43,10 +43,10 @@ func (b exposureBlock) Routes() []httpapi.Route {
 }
 
 func (b exposureBlock) serve(w http.ResponseWriter, r *http.Request) error {
-	if b.app == nil {
+	if b.sidecar.app == nil {
 		return errExposed("the app has no port")
 	}
-	if missing := b.ready.MissingOfApp(); len(missing) > 0 {
+	if missing := b.sidecar.ready.MissingOfApp(); len(missing) > 0 {
 		return errUndecided(strings.Join(missing, "; "))
 	}
 	check := b.checkWholeApp
@@ -78,7 +78,7 @@ func (b exposureBlock) checkPrefixes(ctx context.Context, prefixes []string) err
 		return err
 	}
 	// Until the sidecar is ready, it may not know all of the app's subscriptions and actor types.
-	if missing := b.ready.Missing(health.TargetPause); len(missing) > 0 {
+	if missing := b.sidecar.ready.Missing(health.TargetPause); len(missing) > 0 {
 		return errUndecided(strings.Join(missing, "; "))
 	}
 	for _, route := range b.ownRoutes() {
@@ -90,7 +90,7 @@ func (b exposureBlock) checkPrefixes(ctx context.Context, prefixes []string) err
 }
 
 func (b exposureBlock) askAsStranger(ctx context.Context, path string) (int, error) {
-	status, err := b.app.StatusForStranger(ctx, path)
+	status, err := b.sidecar.app.StatusForStranger(ctx, path)
 	switch {
 	case err != nil:
 		return 0, errUndecided(err.Error())
@@ -103,7 +103,7 @@ func (b exposureBlock) askAsStranger(ctx context.Context, path string) (int, err
 // ownRoutes returns the paths at which the sidecar passes events and actor calls to the app.
 func (b exposureBlock) ownRoutes() []string {
 	routes := b.bindingRoutes()
-	about := b.describe()
+	about := b.sidecar.describe()
 	for _, subscription := range about.GetSubscriptions() {
 		for _, rule := range subscription.GetRules().GetRules() {
 			if path := rule.GetPath(); path != "" {
