@@ -154,7 +154,7 @@ func TestChangedSecretsLeaveTheEarlierReleaseInTheHistory(t *testing.T) {
 }
 
 func TestTheTargetOfARollback(t *testing.T) {
-	// A revision is its image, the first revision of its version or 0 for the previous release, and its result.
+	// A revision is its image, the first revision of its version or 0 for the previous release, and its result. R is a restore.
 	for history, want := range map[string]int{
 		"a1+ b2+ c3!":             2,
 		"a1+ b2+ c3?":             2,
@@ -169,6 +169,9 @@ func TestTheTargetOfARollback(t *testing.T) {
 		"a0? b0! c3+":             1,
 		"a0? b0? c0! b0+":         1,
 		"a1! b2+":                 0,
+		"a1+ b2+ a3R":             0,
+		"a1+ b2+ a3R c4+":         3,
+		"a1+ b2+ a3R c4+ a3+":     0,
 	} {
 		l := &lock{}
 		var revisions []revision
@@ -180,13 +183,16 @@ func TestTheTargetOfARollback(t *testing.T) {
 			if i == len(fields)-1 {
 				r.Status = helm.Deployed
 			}
+			if text[2] == 'R' {
+				r.values.Provenance.Action = projectchart.Restore
+			}
 			switch text[2] {
 			case '!':
 				r.Status = helm.Failed
 			case '-':
 				r.values.Defaults.Replicas = new(0)
 				fallthrough
-			case '+':
+			case '+', 'R':
 				l.healthy = append(l.healthy, r.Revision)
 			}
 			revisions = append(revisions, r)

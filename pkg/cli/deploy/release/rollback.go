@@ -76,8 +76,9 @@ func (d *Deployment) repeat(stored, current revision, action projectchart.Action
 
 // rollbackTarget returns the newest healthy revision whose version of the project is older than the current one. So in
 // the history A, B, C, B, it returns A and not C. If the current revision has failed or was interrupted, its own version
-// counts too, so that repeating an interrupted rollback completes it.
+// counts too, so that repeating an interrupted rollback completes it. The revisions before a restore belong to other data.
 func (l *lock) rollbackTarget(history []revision) (revision, error) {
+	history = sinceRestore(history)
 	current := history[len(history)-1]
 	isUnfinished := slices.Contains([]Result{Failed, Unverified}, l.resultOf(current))
 	for _, r := range slices.Backward(history[:len(history)-1]) {
@@ -87,7 +88,17 @@ func (l *lock) rollbackTarget(history []revision) (revision, error) {
 			return r, nil
 		}
 	}
-	return revision{}, errors.New("Helm has no earlier release that was healthy: check out the code that you want, and deploy it")
+	return revision{}, errors.New("Helm has no earlier release that was healthy with the present data: check out the code that you want, and deploy it")
+}
+
+// sinceRestore returns the history from the last revision that a restore has made, or all of it.
+func sinceRestore(history []revision) []revision {
+	for i, r := range slices.Backward(history) {
+		if r.values.Provenance.Action == projectchart.Restore {
+			return history[i:]
+		}
+	}
+	return history
 }
 
 // isSameVersion reports whether two revisions differ only in what a rollback does not restore.
