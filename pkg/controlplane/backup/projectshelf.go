@@ -96,7 +96,7 @@ func (s shelf) prune(ctx context.Context, inStore bool, spared string) error {
 	if err := list(ctx, all); err != nil {
 		return err
 	}
-	room := map[backupapi.Kind]int{backupapi.Nightly: s.keep, backupapi.Manual: keepOthers, backupapi.Migration: keepOthers}
+	room := map[backupapi.Kind]int{backupapi.Nightly: s.keep, backupapi.Manual: keepOthers, backupapi.Migration: keepOthers, backupapi.Retry: keepOthers}
 	for _, b := range newestFirst(all) {
 		room[b.Kind]--
 		var err error

@@ -37,6 +37,8 @@ const (
 	Nightly   Kind = "nightly"
 	Manual    Kind = "manual"
 	Migration Kind = "migration"
+	// Retry precedes a migration that follows a failed one, which may have left half of its changes.
+	Retry Kind = "retry"
 )
 
 // Stored is a backup that a cluster keeps.
@@ -52,7 +54,7 @@ type Stored struct {
 
 const nameTime = "20060102T150405Z"
 
-var storedName = regexp.MustCompile(`^(\d{8}T\d{6}Z)-(nightly|manual|migration)\.backup$`)
+var storedName = regexp.MustCompile(`^(\d{8}T\d{6}Z)-(nightly|manual|migration|retry)\.backup$`)
 
 // Name returns the name of a stored backup. Names sort by their time.
 func Name(kind Kind, created time.Time) string {

@@ -96,14 +96,22 @@ func (d *Deployment) backUpBeforeMigrations(ctx context.Context, current *helm.R
 	if last, err := d.lastWorking(ctx, current); err != nil || last == nil {
 		return err
 	}
-	name, err := d.BackUp(ctx, backupapi.Migration)
+	earlier, err := d.migrationJobs(ctx)
+	if err != nil {
+		return err
+	}
+	kind := backupapi.Migration
+	if slices.ContainsFunc(earlier, hasFailed) {
+		kind = backupapi.Retry
+	}
+	name, err := d.BackUp(ctx, kind)
 	switch {
 	case errors.Is(err, ErrNoBackups):
 		d.UI.Warning("The migrations run without a backup: %v", err)
 	case err != nil && d.AllowNoBackup && ctx.Err() == nil:
 		d.UI.Warning("As --allow-no-backup allows, the migrations run although %v", err)
 	case err != nil:
-		return fmt.Errorf("%w\nThe migrations need that backup. To run them without one, add --allow-no-backup", err)
+		return fmt.Errorf("%w\nThe migrations need that backup. To run them without one, add --allow-no-backup. %s", err, d.withoutMigrations())
 	default:
 		d.UI.Info(`To undo the migrations, and all later changes of the data, give "dapr restore" the flag --backup %s`, name)
 	}

@@ -165,8 +165,10 @@ func (r *Release) deleteMigrations(ctx context.Context, isChosen func(batchv1.Jo
 	return r.deleteAll(ctx, "batch/v1", "Job", names)
 }
 
+func hasFailed(job batchv1.Job) bool { return hasCondition(job, batchv1.JobFailed) }
+
 func hasEnded(job batchv1.Job) bool {
-	return hasCondition(job, batchv1.JobComplete) || hasCondition(job, batchv1.JobFailed)
+	return hasCondition(job, batchv1.JobComplete) || hasFailed(job)
 }
 
 func hasCondition(job batchv1.Job, wanted batchv1.JobConditionType) bool {
@@ -198,10 +200,20 @@ func (d *Deployment) awaitMigration(ctx context.Context, job *batchv1.Job) error
 		case state.failure != "":
 			return d.failMigration(ctx, job, state, "has failed: "+state.failure)
 		case time.Now().After(deadline):
-			return d.failMigration(ctx, job, state, fmt.Sprintf("has not completed within %s%s. To give it longer, raise --timeout", d.Timeout, state.delay))
+			return d.failMigration(ctx, job, state, fmt.Sprintf("has not completed within %s%s. To give it longer, raise --timeout. %s",
+				d.Timeout, state.delay, d.withoutMigrations()))
 		}
 		backoff.Sleep(ctx, jobPollInterval)
 	}
+}
+
+// withoutMigrations says how to deploy a change that the migrations need, because they run before the rollout.
+func (d *Deployment) withoutMigrations() string {
+	text := "To repair or change PostgreSQL first, deploy the code that runs now with that change, and with"
+	for i := range d.plan.Migrations {
+		text += " --set apps." + d.plan.Migrations[i].Name + ".replicas=0"
+	}
+	return text
 }
 
 // jobState is what the cluster says about a migration or a backup.

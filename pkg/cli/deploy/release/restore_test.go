@@ -14,6 +14,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
 	"sigs.k8s.io/yaml"
@@ -169,11 +170,21 @@ func TestTheMigrationsNeedTheirBackup(t *testing.T) {
 	assert.EqualValues(t, "cron", metav1.GetControllerOf(c.jobs[0]).UID)
 	assert.Contains(t, c.screen.String(), "--backup "+c.jobs[0].Spec.Template.Spec.Containers[0].Args[1])
 
+	failed := &batchv1.Job{Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: batchv1.JobFailed, Status: corev1.ConditionTrue}}}}
+	failed.Name = "migrate"
+	failed.Namespace = "shop"
+	failed.Labels, _ = labels.ConvertSelectorToLabelsMap(projectchart.MigrationSelector("shop"))
+	require.NoError(t, c.objects.Tracker().Add(failed))
+	require.NoError(t, c.command().backUpBeforeMigrations(t.Context(), current))
+	assert.Contains(t, c.screen.String(), "-retry.backup", "it displaces no backup from before the first attempt")
+
 	c.exitCode = 1
 	d := c.command()
+	d.plan = &plan.Plan{Migrations: []batchv1.Job{*failed}}
 	err := d.backUpBeforeMigrations(t.Context(), current)
 	require.ErrorContains(t, err, "fake logs")
 	require.ErrorContains(t, err, "--allow-no-backup")
+	require.ErrorContains(t, err, "--set apps.migrate.replicas=0")
 	d.AllowNoBackup = true
 	require.NoError(t, d.backUpBeforeMigrations(t.Context(), current))
 
@@ -182,5 +193,6 @@ func TestTheMigrationsNeedTheirBackup(t *testing.T) {
 	assert.Contains(t, c.screen.String(), "it has no bundled server")
 
 	current.Values.Put([]any{map[string]any{"kind": "Component"}}, "postgres", "components") // as the previous release has deployed it
-	require.ErrorContains(t, c.command().backUpBeforeMigrations(t.Context(), current), "once without a migration")
+	d.AllowNoBackup = false
+	require.ErrorContains(t, d.backUpBeforeMigrations(t.Context(), current), "once without a migration")
 }
