@@ -134,7 +134,10 @@ func (opts *restoreOptions) restoreFile(ctx context.Context, project string, fil
 	}
 	sent := &transfer{Factory: opts.Factory, verb: "Sending the backup", size: size}
 	defer sent.stop()
-	if err := (release.Restoration{Deployment: d, File: content, Backup: backup, Content: sent.counted(content.Content())}).Run(ctx); err != nil {
+	restoration := release.Restoration{
+		Deployment: d, File: content, Backup: backup, Content: sent.counted(content.Content()), KeptName: opts.stored, Agreed: opts.SaveEnvironment,
+	}
+	if err := restoration.Run(ctx); err != nil {
 		return err
 	}
 	apps := "Work that was open then can run a second time"
@@ -181,7 +184,7 @@ func (opts *restoreOptions) inOwnNamespace(ctx context.Context, backup *plan.Bac
 	}
 	facts.NoStart = opts.flags.NoStart
 	opts.builder.Registry = cmp.Or(opts.builder.Registry, backup.Values.Registry)
-	return opts.deployment(r, facts), opts.SaveEnvironment()
+	return opts.deployment(r, facts), nil
 }
 
 // inOtherNamespace returns a promotion of the saved images. The saved values would take over the host names of their own

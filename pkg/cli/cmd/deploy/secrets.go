@@ -66,6 +66,7 @@ successful deployment, it only stores the value. With --context, it creates the 
 		},
 	}
 	opts.defineChange(cmd)
+	cmdutil.NewClusterFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&opts.file, "from-file", "", "File with the value (default: a prompt, or standard input if that is no terminal)")
 	flags.BoolVar(&opts.allowEmpty, "allow-empty", false, "Accept an empty value")

@@ -156,7 +156,11 @@ func isPromote(cmd *cobra.Command) bool { return slices.Equal(wordsOf(cmd), []st
 
 // setsFirstSecret reports whether a secret may give an environment its cluster, because an app may need it to start.
 func setsFirstSecret(cmd *cobra.Command) bool {
-	return slices.Equal(wordsOf(cmd), []string{"secrets", "set"}) && isTyped(cmd, "context")
+	return isSetSecret(cmd) && isTyped(cmd, "context")
+}
+
+func isSetSecret(cmd *cobra.Command) bool {
+	return slices.Equal(wordsOf(cmd), []string{"secrets", "set"})
 }
 
 // takeNamespace sets --namespace, if that is the one of the apps.
@@ -175,7 +179,8 @@ func takeNamespace(cmd *cobra.Command, e *environment.Environment) error {
 // clusterOf returns Factory.Cluster for an environment. It connects on first use, because some commands need no cluster.
 func clusterOf(cmd *cobra.Command, f *cmdutil.Factory, e *environment.Environment) func() (*kubernetes.Client, error) {
 	connect := e.Connect
-	canBind := cmd.Flag(cmdutil.NewClusterFlagName) != nil || setsFirstSecret(cmd)
+	deploys := cmd.Flag(cmdutil.NewClusterFlagName) != nil && !isSetSecret(cmd)
+	canBind := deploys || setsFirstSecret(cmd)
 	if isOn(cmd, cmdutil.NewClusterFlagName) || canBind && !e.HasCluster() {
 		connect = e.Bind
 	}

@@ -16,7 +16,7 @@ func (p *planner) checkDatabases() {
 		case p.Last.OwnPostgres != p.Data.OwnPostgres:
 			p.leave(fmt.Sprintf("the database of %s would be left behind, because postgres.connectionSecret changes from %s to %s",
 				old, cmp.Or(p.Last.OwnPostgres, "none"), cmp.Or(p.Data.OwnPostgres, "none")),
-				`To move it, run "dapr backup", deploy with --leave-data --no-start, and run "dapr restore"`)
+				`To move it, run "dapr backup -o FILE", and then "dapr restore -f FILE" with the new values`)
 		}
 	}
 	p.checkDatabaseURLs()

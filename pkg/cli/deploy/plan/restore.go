@@ -27,6 +27,8 @@ type Restore struct {
 	IsLoading bool
 	// AllowsMissing accepts that the cluster lacks secrets which the saved release had.
 	AllowsMissing bool
+	// KeptName is that of a backup which the cluster keeps, or "" for a file.
+	KeptName string
 }
 
 // placeValues are those that say where the data is. A restore takes them from the environment as it is today.
@@ -241,11 +243,21 @@ func (p *planner) checkSavedApps() {
 	}
 }
 
+func (p *planner) keepsBackups() bool {
+	return slices.ContainsFunc(p.Objects, func(o *unstructured.Unstructured) bool {
+		return o.GetKind() == "PersistentVolumeClaim" && o.GetName() == projectchart.BackupName(p.Project.Name)
+	})
+}
+
 // checkRestoreCanRun also refuses to start apps without a secret that they had. Their activities would fail, and with them
 // the workflows that the restore has brought back.
 func (p *planner) checkRestoreCanRun() {
 	if p.Cluster.HasOldControlPlane && p.Values.RuntimeImage == "" {
 		p.refuse(`the control plane is too old for a restore: run "dapr upgrade -k"`)
+	}
+	if p.Restore.KeptName != "" && !p.keepsBackups() {
+		p.refuse(`with these values, the release loses access to the cluster's backups, so a failed restore could not be repeated: `+
+			`first copy the backup with "dapr backup --backup %s -o FILE", and restore that file`, p.Restore.KeptName)
 	}
 	if p.Restore.AllowsMissing {
 		return

@@ -95,6 +95,18 @@ func TestABackupFromBeforeTheObjectStoreIsRestored(t *testing.T) {
 	assert.Contains(t, p.Warnings, "The saved release has no Component offsite, so backups reach that store again only after the next deployment")
 }
 
+func TestOnlyAFileCanMoveAwayFromTheVolumeOfTheBackups(t *testing.T) {
+	b := version{}.backup(t)
+	stays := restoring(t, b)
+	stays.Restore.KeptName = "latest"
+	mustPlan(t, stays)
+
+	moves := restoring(t, b, "postgres.connectionSecret=managed", "redis.host=cache:6379")
+	moves.Restore.KeptName = "latest"
+	_, err := plan.Of(t.Context(), moves)
+	assert.ErrorContains(t, err, "dapr backup --backup latest -o FILE")
+}
+
 func TestARestoreNamesWhatItLacks(t *testing.T) {
 	remote := files{"resources/cache.yaml": component("cache", "state.redis", is("redisHost", "cache.example.com:6379"))}
 	b := version{files: remote}.backup(t)

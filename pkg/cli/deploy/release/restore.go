@@ -28,6 +28,10 @@ type Restoration struct {
 	Backup *plan.Backup
 	// Content is that of the File. It is read once.
 	Content io.Reader
+	// KeptName is that of a backup which the cluster keeps, or "" for a file.
+	KeptName string
+	// Agreed, which may be nil, is called once the user has agreed, and before anything changes.
+	Agreed func() error
 }
 
 // Run asks first, and then makes three revisions: one in which no app can start, one that records that the data is
@@ -35,7 +39,7 @@ type Restoration struct {
 func (r Restoration) Run(ctx context.Context) error {
 	d := r.Deployment
 	startsApps := !d.Facts.NoStart
-	restore := &plan.Restore{Backup: r.Backup, IsLoading: true, AllowsMissing: d.AllowMissing || !startsApps}
+	restore := &plan.Restore{Backup: r.Backup, IsLoading: true, AllowsMissing: d.AllowMissing || !startsApps, KeptName: r.KeptName}
 	d.Facts.Restore = restore
 	d.Facts.NoStart = true
 	// The backup has the schema and the workflows of its own code.
@@ -55,6 +59,11 @@ func (r Restoration) Run(ctx context.Context) error {
 	}
 	if err := d.confirm("%s", r.question()); err != nil {
 		return err
+	}
+	if r.Agreed != nil {
+		if err := r.Agreed(); err != nil {
+			return err
+		}
 	}
 	if _, err := d.Cluster.EnsureNamespace(ctx, d.Namespace); err != nil {
 		return err
