@@ -21,6 +21,9 @@ type Project struct {
 	Postgres string
 	// Databases has those of the apps' own databases.
 	Databases []Database
+	// Superuser is a connection string of that server in the form KEY=VALUE, without a database, or "". A backup reads with
+	// it, because row-level security can hide rows from their table's owner.
+	Superuser string
 	// Redis is nil, or the options for its database 0.
 	Redis *redis.Options
 	// Apps has the IDs of those that can have jobs in the Scheduler.
@@ -70,8 +73,11 @@ func (p *Project) save(ctx context.Context, w *backupapi.Writer) error {
 	databases := p.dumped()
 	for _, d := range databases {
 		defer d.close(ctx)
-		if err := d.prepare(ctx); err != nil {
+		if err := d.prepare(ctx, p.Superuser); err != nil {
 			return fmt.Errorf("read %s: %w", d.title, err)
+		}
+		for _, table := range d.foreign {
+			w.Warnings = append(w.Warnings, fmt.Sprintf("The backup lacks the table %s in %s, whose user may not read it", table, d.title))
 		}
 	}
 	jobs := newJobCapture(p)

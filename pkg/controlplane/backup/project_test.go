@@ -69,6 +69,7 @@ func newCluster(t *testing.T, namespace string) *cluster {
 		Redis:     &redis.Options{Addr: servers.Redis(t)},
 		Report:    func(format string, args ...any) { c.reports = append(c.reports, fmt.Sprintf(format, args...)) },
 	}
+	c.Superuser = fmt.Sprintf("host=%s port=%d user=postgres", admin.Config().Host, admin.Config().Port)
 	c.state = poolOf(t, c.Postgres)
 	c.sales = poolOf(t, c.Databases[0].Connection)
 	c.redis = redis.NewClient(&redis.Options{Addr: c.Redis.Addr, Protocol: 2, ReadTimeout: time.Minute})
@@ -332,6 +333,19 @@ func TestARestoreIntoAnotherNamespaceOnSharedServers(t *testing.T) {
 	assert.Greater(t, c.redis.TTL(ctx, "orders||cart").Val(), 50*time.Minute)
 	assert.EqualValues(t, 3, c.redis.XLen(ctx, "placed").Val())
 	assert.Len(t, c.jobs(), 2, "one in each namespace")
+}
+
+func TestNoTableStopsABackup(t *testing.T) {
+	c := newCluster(t, "shop")
+	c.exec(c.sales, "CREATE TABLE tenants AS SELECT 'acme' AS name; ALTER TABLE tenants ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+	admin := poolOf(t, c.Superuser+" dbname=app_orders")
+	c.exec(admin, `CREATE TABLE "Copy" (id serial)`)
+	saved := c.save()
+	require.Contains(t, saved.Warnings, `The backup lacks the table public."Copy" in the database of orders, whose user may not read it`)
+
+	c.exec(admin, "DELETE FROM tenants")
+	require.NoError(t, c.Restore(t.Context(), saved, backupapi.Target{}))
+	require.Equal(t, []string{"acme"}, c.texts(admin, "SELECT name FROM tenants"))
 }
 
 func TestAFailedRestoreLeavesADatabaseAsItWas(t *testing.T) {

@@ -72,7 +72,9 @@ func (c *jobCapture) save(ctx context.Context, w *backupapi.Writer) error {
 				return err
 			}
 			w.Jobs += len(page.Entries)
-			w.Warnings = append(w.Warnings, page.Warnings...)
+			for _, warning := range page.Warnings {
+				w.Warnings = append(w.Warnings, "In the scheduler, "+warning)
+			}
 			call.After = page.Next
 		}
 	}

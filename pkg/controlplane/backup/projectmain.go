@@ -129,7 +129,7 @@ func (a *agent) project() (*Project, error) {
 	}
 	p := &Project{
 		Name: a.env.Get("BACKUP_PROJECT"), Namespace: a.env.Get("NAMESPACE"), Values: values, Postgres: a.env.Get("BACKUP_POSTGRES"),
-		Apps: strings.Fields(a.env.Get("BACKUP_APPS")), Scheduler: a.sidecar.callScheduler,
+		Superuser: a.env.Get("BACKUP_SUPERUSER"), Apps: strings.Fields(a.env.Get("BACKUP_APPS")), Scheduler: a.sidecar.callScheduler,
 		Report: func(format string, args ...any) { fmt.Fprintf(a.out, format+"\n", args...) },
 	}
 	for i, appID := range strings.Fields(a.env.Get("BACKUP_DATABASES")) {

@@ -29,19 +29,38 @@ type postgresDatabase struct {
 	// conn has the transaction whose snapshot pg_dump reads.
 	conn     *pgx.Conn
 	snapshot string
+	// reader is the connection string of conn and of pg_dump.
+	reader string
+	// foreign has the tables and sequences that the user of connection may not read, such as an administrator's copy. A
+	// restore could not replace them.
+	foreign []string
 }
 
 // prepare does all that can wait for others, so that takeSnapshot does not. It locks the tables as pg_dump does later,
 // because a snapshot does not keep the rows of a table that is truncated or rewritten meanwhile.
-func (d *postgresDatabase) prepare(ctx context.Context) (err error) {
-	if d.conn, err = pgx.Connect(ctx, d.connection); err != nil {
+func (d *postgresDatabase) prepare(ctx context.Context, superuser string) error {
+	own, err := pgx.ParseConfig(d.connection)
+	if err != nil {
 		return err
 	}
-	const findTables = `SELECT coalesce('LOCK TABLE ' || string_agg(oid::regclass::text, ', ') || ' IN ACCESS SHARE MODE', '') FROM pg_class
-		WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND has_table_privilege(oid, 'SELECT')
-		AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)`
+	d.reader = d.connection
+	if superuser != "" {
+		d.reader = superuser + " dbname=" + own.Database // The names on the bundled server need no quotes.
+	}
+	if d.conn, err = pgx.Connect(ctx, d.reader); err != nil {
+		return err
+	}
+	// A superuser must not run a function with which the database's owner has shadowed one of these.
+	if _, err := d.conn.Exec(ctx, "SET search_path = pg_catalog"); err != nil {
+		return err
+	}
+	const findTables = `SELECT coalesce('LOCK TABLE ' || string_agg(name, ', ') FILTER (WHERE readable AND relkind <> 'S') || ' IN ACCESS SHARE MODE', ''),
+		array_agg(name) FILTER (WHERE NOT readable)
+		FROM (SELECT oid::regclass::text AS name, relkind, has_table_privilege($1::name, oid, 'SELECT') AS readable FROM pg_class
+			WHERE relkind IN ('r', 'p', 'S') AND relpersistence <> 't'
+			AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)) AS tables`
 	var lock string
-	if err := d.conn.QueryRow(ctx, findTables).Scan(&lock); err != nil {
+	if err := d.conn.QueryRow(ctx, findTables, own.User).Scan(&lock, &d.foreign); err != nil {
 		return err
 	}
 	_, err = d.conn.Exec(ctx, "SET idle_in_transaction_session_timeout = 0; SET lock_timeout = '"+lockTimeout+"'")
@@ -69,9 +88,12 @@ func (d *postgresDatabase) dump(ctx context.Context, w *backupapi.Writer) error 
 	if err != nil {
 		return err
 	}
-	args := []string{"--format=custom", "--compress=1", "--snapshot=" + d.snapshot, "--lock-wait-timeout=" + lockTimeout, "--dbname=" + d.connection}
+	args := []string{"--format=custom", "--compress=1", "--snapshot=" + d.snapshot, "--lock-wait-timeout=" + lockTimeout, "--dbname=" + d.reader}
 	if d.part == backupapi.PostgresPart {
 		args = append(args, "--exclude-table-data=*"+indexTables+"*")
+	}
+	for _, table := range d.foreign {
+		args = append(args, "--exclude-table="+table)
 	}
 	return runProgram(ctx, nil, part, "pg_dump", args...)
 }

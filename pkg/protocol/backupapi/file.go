@@ -49,7 +49,7 @@ type Manifest struct {
 	// Events counts those in Redis, also the handled ones that a topic keeps. Jobs counts all entries of the scheduler.
 	Events int `json:"events"`
 	Jobs   int `json:"jobs"`
-	// Warnings say what the scheduler has left out.
+	// Warnings are sentences that say what the backup has left out.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

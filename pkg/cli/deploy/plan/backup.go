@@ -155,8 +155,6 @@ func (b *Backup) Lacks() (sentences []string) {
 	if len(secrets) > 0 {
 		sentences = append(sentences, "The backup lacks the values of these secrets: "+strings.Join(secrets, ", "))
 	}
-	for _, warning := range b.Warnings {
-		sentences = append(sentences, "In the scheduler, "+warning)
-	}
+	sentences = append(sentences, b.Warnings...)
 	return append(sentences, "The backup has no traces and no logs, and only the names of the images")
 }

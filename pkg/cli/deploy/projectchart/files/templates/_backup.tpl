@@ -29,6 +29,8 @@
 {{- if include "hasPostgres" . }}
 {{- $env = append $env (dict "name" "BACKUP_POSTGRES_PASSWORD" "valueFrom" (include "password" (dict "root" . "key" "postgres-owner") | fromJson)) }}
 {{- $env = append $env (dict "name" "BACKUP_POSTGRES" "value" (printf "host=%s-postgres dbname=postgres user=dapr sslmode=disable connect_timeout=10 password='$(BACKUP_POSTGRES_PASSWORD)'" .Release.Name)) }}
+{{- $env = append $env (dict "name" "BACKUP_SUPERUSER_PASSWORD" "valueFrom" (include "password" (dict "root" . "key" "postgres") | fromJson)) }}
+{{- $env = append $env (dict "name" "BACKUP_SUPERUSER" "value" (printf "host=%s-postgres user=postgres sslmode=disable connect_timeout=10 password='$(BACKUP_SUPERUSER_PASSWORD)'" .Release.Name)) }}
 {{- else if and .Values.backup.restoring $postgres.components }}
 {{- $env = append $env (dict "name" "BACKUP_POSTGRES" "valueFrom" (dict "secretKeyRef" (dict "name" $postgres.connectionSecret "key" "connectionString"))) }}
 {{- end }}
