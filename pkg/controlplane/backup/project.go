@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,9 +22,6 @@ type Project struct {
 	Postgres string
 	// Databases has those of the apps' own databases.
 	Databases []Database
-	// Superuser is a connection string of that server in the form KEY=VALUE, without a database, or "". A backup reads with
-	// it, because row-level security can hide rows from their table's owner.
-	Superuser string
 	// Redis is nil, or the options for its database 0.
 	Redis *redis.Options
 	// Apps has the IDs of those that can have jobs in the Scheduler.
@@ -34,16 +32,22 @@ type Project struct {
 }
 
 // Database is the database of an app.
-type Database struct{ AppID, Connection string }
+type Database struct {
+	AppID, Connection string
+	// Reader is the connection string of a user with the same rights, from whom row-level security hides nothing. It may be "".
+	Reader string
+}
 
 // dumped returns all databases in the order of their snapshots. An activity writes to the app's own database before its
 // result is stored, so that of the components comes first.
 func (p *Project) dumped() (all []*postgresDatabase) {
 	if p.Postgres != "" {
-		all = append(all, &postgresDatabase{part: backupapi.PostgresPart, title: "the state stores", connection: p.Postgres})
+		all = append(all, &postgresDatabase{part: backupapi.PostgresPart, title: "the state stores", connection: p.Postgres, reader: p.Postgres})
 	}
 	for _, d := range p.Databases {
-		all = append(all, &postgresDatabase{part: backupapi.DatabasePart(d.AppID), title: "the database of " + d.AppID, connection: d.Connection})
+		all = append(all, &postgresDatabase{
+			part: backupapi.DatabasePart(d.AppID), title: "the database of " + d.AppID, connection: d.Connection, reader: cmp.Or(d.Reader, d.Connection),
+		})
 	}
 	return all
 }
@@ -73,7 +77,7 @@ func (p *Project) save(ctx context.Context, w *backupapi.Writer) error {
 	databases := p.dumped()
 	for _, d := range databases {
 		defer d.close(ctx)
-		if err := d.prepare(ctx, p.Superuser); err != nil {
+		if err := d.prepare(ctx); err != nil {
 			return fmt.Errorf("read %s: %w", d.title, err)
 		}
 		for _, table := range d.foreign {

@@ -56,7 +56,7 @@ func newCluster(t *testing.T, namespace string) *cluster {
 	for _, statement := range []string{
 		"CREATE ROLE dapr LOGIN", "GRANT CREATE, CONNECT, TEMPORARY ON DATABASE postgres TO dapr", "GRANT ALL ON SCHEMA public TO dapr",
 		"REVOKE ALL ON DATABASE postgres FROM PUBLIC", "CREATE ROLE app_orders LOGIN", "CREATE DATABASE app_orders OWNER app_orders",
-		"REVOKE ALL ON DATABASE app_orders FROM PUBLIC",
+		"REVOKE ALL ON DATABASE app_orders FROM PUBLIC", "CREATE ROLE bak_orders LOGIN BYPASSRLS IN ROLE app_orders",
 	} {
 		_, err := admin.Exec(t.Context(), statement)
 		require.NoError(t, err)
@@ -69,7 +69,7 @@ func newCluster(t *testing.T, namespace string) *cluster {
 		Redis:     &redis.Options{Addr: servers.Redis(t)},
 		Report:    func(format string, args ...any) { c.reports = append(c.reports, fmt.Sprintf(format, args...)) },
 	}
-	c.Superuser = fmt.Sprintf("host=%s port=%d user=postgres", admin.Config().Host, admin.Config().Port)
+	c.Databases[0].Reader = strings.Replace(c.Databases[0].Connection, "app_orders@", "bak_orders@", 1)
 	c.state = poolOf(t, c.Postgres)
 	c.sales = poolOf(t, c.Databases[0].Connection)
 	c.redis = redis.NewClient(&redis.Options{Addr: c.Redis.Addr, Protocol: 2, ReadTimeout: time.Minute})
@@ -338,7 +338,7 @@ func TestARestoreIntoAnotherNamespaceOnSharedServers(t *testing.T) {
 func TestNoTableStopsABackup(t *testing.T) {
 	c := newCluster(t, "shop")
 	c.exec(c.sales, "CREATE TABLE tenants AS SELECT 'acme' AS name; ALTER TABLE tenants ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
-	admin := poolOf(t, c.Superuser+" dbname=app_orders")
+	admin := poolOf(t, strings.Replace(c.Databases[0].Connection, "app_orders@", "postgres@", 1))
 	c.exec(admin, `CREATE TABLE "Copy" (id serial)`)
 	saved := c.save()
 	require.Contains(t, saved.Warnings, `The backup lacks the table public."Copy" in the database of orders, whose user may not read it`)

@@ -129,11 +129,12 @@ func (a *agent) project() (*Project, error) {
 	}
 	p := &Project{
 		Name: a.env.Get("BACKUP_PROJECT"), Namespace: a.env.Get("NAMESPACE"), Values: values, Postgres: a.env.Get("BACKUP_POSTGRES"),
-		Superuser: a.env.Get("BACKUP_SUPERUSER"), Apps: strings.Fields(a.env.Get("BACKUP_APPS")), Scheduler: a.sidecar.callScheduler,
+		Apps: strings.Fields(a.env.Get("BACKUP_APPS")), Scheduler: a.sidecar.callScheduler,
 		Report: func(format string, args ...any) { fmt.Fprintf(a.out, format+"\n", args...) },
 	}
 	for i, appID := range strings.Fields(a.env.Get("BACKUP_DATABASES")) {
-		p.Databases = append(p.Databases, Database{AppID: appID, Connection: a.env.Get("BACKUP_DATABASE_" + strconv.Itoa(i))})
+		variable := "BACKUP_DATABASE_" + strconv.Itoa(i)
+		p.Databases = append(p.Databases, Database{AppID: appID, Connection: a.env.Get(variable), Reader: a.env.Get(variable + "_READER")})
 	}
 	if host := a.env.Get("BACKUP_REDIS"); host != "" {
 		p.Redis = &redis.Options{Addr: host, Password: a.env.Get("BACKUP_REDIS_PASSWORD")}

@@ -31,36 +31,28 @@ type postgresDatabase struct {
 	snapshot string
 	// reader is the connection string of conn and of pg_dump.
 	reader string
-	// foreign has the tables and sequences that the user of connection may not read, such as an administrator's copy. A
+	// foreign has the tables and sequences that the reader may not read, such as an administrator's copy. A
 	// restore could not replace them.
 	foreign []string
 }
 
 // prepare does all that can wait for others, so that takeSnapshot does not. It locks the tables as pg_dump does later,
 // because a snapshot does not keep the rows of a table that is truncated or rewritten meanwhile.
-func (d *postgresDatabase) prepare(ctx context.Context, superuser string) error {
-	own, err := pgx.ParseConfig(d.connection)
-	if err != nil {
-		return err
-	}
-	d.reader = d.connection
-	if superuser != "" {
-		d.reader = superuser + " dbname=" + own.Database // The names on the bundled server need no quotes.
-	}
+func (d *postgresDatabase) prepare(ctx context.Context) (err error) {
 	if d.conn, err = pgx.Connect(ctx, d.reader); err != nil {
 		return err
 	}
-	// A superuser must not run a function with which the database's owner has shadowed one of these.
+	// This qualifies the name of each table, as pg_dump needs it.
 	if _, err := d.conn.Exec(ctx, "SET search_path = pg_catalog"); err != nil {
 		return err
 	}
 	const findTables = `SELECT coalesce('LOCK TABLE ' || string_agg(name, ', ') FILTER (WHERE readable AND relkind <> 'S') || ' IN ACCESS SHARE MODE', ''),
 		array_agg(name) FILTER (WHERE NOT readable)
-		FROM (SELECT oid::regclass::text AS name, relkind, has_table_privilege($1::name, oid, 'SELECT') AS readable FROM pg_class
+		FROM (SELECT oid::regclass::text AS name, relkind, has_table_privilege(oid, 'SELECT') AS readable FROM pg_class
 			WHERE relkind IN ('r', 'p', 'S') AND relpersistence <> 't'
 			AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)) AS tables`
 	var lock string
-	if err := d.conn.QueryRow(ctx, findTables, own.User).Scan(&lock, &d.foreign); err != nil {
+	if err := d.conn.QueryRow(ctx, findTables).Scan(&lock, &d.foreign); err != nil {
 		return err
 	}
 	_, err = d.conn.Exec(ctx, "SET idle_in_transaction_session_timeout = 0; SET lock_timeout = '"+lockTimeout+"'")

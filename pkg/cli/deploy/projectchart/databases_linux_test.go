@@ -50,10 +50,14 @@ func TestEachUserReachesOnlyItsOwnDatabase(t *testing.T) {
 	create("app_billing")
 	out, _ = query("app_billing", "app_billing", "SELECT * FROM invoices")
 	assert.Equal(t, "7", out)
+	out, err = query("app_billing", "app_billing", "ALTER TABLE invoices ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+	require.NoError(t, err, out)
+	out, _ = query("bak_billing", "app_billing", "SELECT * FROM invoices")
+	assert.Equal(t, "7", out)
 	out, err = query("dapr", "postgres", "CREATE TABLE state (key text)")
 	assert.NoError(t, err, out)
 
-	for _, login := range [][2]string{{"app_orders", "app_billing"}, {"dapr", "app_billing"}, {"app_billing", "postgres"}, {"app_billing", "template1"}} {
+	for _, login := range [][2]string{{"app_orders", "app_billing"}, {"bak_orders", "app_billing"}, {"dapr", "app_billing"}, {"app_billing", "postgres"}, {"app_billing", "template1"}} {
 		out, _ = query(login[0], login[1], "SELECT 1")
 		assert.Contains(t, out, "permission denied for database", login)
 	}

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # The server may still be starting, so each failure is retried.
 until PGCONNECT_TIMEOUT=2 psql --username postgres --dbname postgres --no-psqlrc --quiet --output /dev/null --set ON_ERROR_STOP=1 \
-  --set name="$DATABASE_NAME" --set password="$DATABASE_PASSWORD" <<'SQL'
+  --set name="$DATABASE_NAME" --set reader="bak_${DATABASE_NAME#app_}" --set password="$DATABASE_PASSWORD" <<'SQL'
 SET search_path = pg_catalog;
 -- An error must not write a password into the server's log.
 SET log_min_error_statement = panic;
@@ -15,5 +15,8 @@ SELECT format('CREATE ROLE %I', :'name') WHERE NOT EXISTS (SELECT FROM pg_roles 
 SELECT format('CREATE DATABASE %I OWNER %I', :'name', :'name') WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'name') \gexec
 REVOKE ALL ON DATABASE :"name" FROM PUBLIC;
 ALTER ROLE :"name" LOGIN PASSWORD :'password';
+-- Backups read as this user, because row-level security can hide rows from their table's owner.
+SELECT format('CREATE ROLE %I BYPASSRLS IN ROLE %I', :'reader', :'name') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'reader') \gexec
+ALTER ROLE :"reader" LOGIN PASSWORD :'password';
 SQL
 do sleep 1; done

@@ -29,8 +29,6 @@
 {{- if include "hasPostgres" . }}
 {{- $env = append $env (dict "name" "BACKUP_POSTGRES_PASSWORD" "valueFrom" (include "password" (dict "root" . "key" "postgres-owner") | fromJson)) }}
 {{- $env = append $env (dict "name" "BACKUP_POSTGRES" "value" (printf "host=%s-postgres dbname=postgres user=dapr sslmode=disable connect_timeout=10 password='$(BACKUP_POSTGRES_PASSWORD)'" .Release.Name)) }}
-{{- $env = append $env (dict "name" "BACKUP_SUPERUSER_PASSWORD" "valueFrom" (include "password" (dict "root" . "key" "postgres") | fromJson)) }}
-{{- $env = append $env (dict "name" "BACKUP_SUPERUSER" "value" (printf "host=%s-postgres user=postgres sslmode=disable connect_timeout=10 password='$(BACKUP_SUPERUSER_PASSWORD)'" .Release.Name)) }}
 {{- else if and .Values.backup.restoring $postgres.components }}
 {{- $env = append $env (dict "name" "BACKUP_POSTGRES" "valueFrom" (dict "secretKeyRef" (dict "name" $postgres.connectionSecret "key" "connectionString"))) }}
 {{- end }}
@@ -38,6 +36,12 @@
 {{- $env = append $env (dict "name" "BACKUP_DATABASES" "value" (join " " $postgres.databases)) }}
 {{- range $i, $database := $postgres.databases }}
 {{- $env = concat $env (include "databaseLogin" (dict "root" $ "database" $database "variable" (printf "BACKUP_DATABASE_%d" $i)) | fromJsonArray) }}
+{{- if include "hasPostgres" $ }}
+{{- /* postgres-database.sh creates this user. */}}
+{{- $name := include "databaseName" (dict "database" $database) }}
+{{- $url := printf "postgresql://bak_%s:$(BACKUP_DATABASE_%d_PASSWORD)@%s-postgres:5432/%s?sslmode=disable" (trimPrefix "app_" $name) $i $.Release.Name $name }}
+{{- $env = append $env (dict "name" (printf "BACKUP_DATABASE_%d_READER" $i) "value" $url) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if include "hasRedis" . }}
