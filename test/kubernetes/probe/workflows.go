@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -41,9 +40,10 @@ func ownSidecar() flows.Client {
 func startWorkflows(ctx context.Context, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	round := time.Now().Unix() // With the IDs of a round that has just completed, the starts would be duplicates.
 	var started []string
 	for i, plan := range plans() {
-		ids, err := ownSidecar().Start(ctx, "order-"+strconv.Itoa(i), plan)
+		ids, err := ownSidecar().Start(ctx, fmt.Sprint("order-", round, "-", i), plan)
 		if err != nil {
 			return err
 		}
