@@ -99,7 +99,7 @@ func (c cluster) logState(t *testing.T) {
 // failed.
 func (c cluster) run(t testing.TB, program string, args ...string) (out string, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = c.env
