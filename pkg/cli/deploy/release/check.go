@@ -87,7 +87,11 @@ func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, obj
 		if need == plan.Never || isUnchanged {
 			continue
 		}
-		report, err := d.checkApp(ctx, appID, next, objects, recent)
+		var report workflowcheck.Report
+		err := d.repeatIfPodsEnd(ctx, appID, func() (err error) {
+			report, err = d.checkApp(ctx, appID, next, objects, recent)
+			return err
+		})
 		switch {
 		case ctx.Err() != nil:
 			return v, context.Cause(ctx)
@@ -104,6 +108,38 @@ func (d *Deployment) check(ctx context.Context, running []appsv1.Deployment, obj
 		}
 	}
 	return v, nil
+}
+
+// checkAttempts bounds the checks of an app whose pods keep ending.
+const checkAttempts = 3
+
+// repeatIfPodsEnd calls check again if it has failed while a pod of the app has ended. A check reads the histories through
+// one pod, which the failed rollout before a rollback may be about to replace.
+func (r *Release) repeatIfPodsEnd(ctx context.Context, appID string, check func() error) (err error) {
+	for range checkAttempts {
+		before := r.podsOf(ctx, appID)
+		if err = check(); err == nil {
+			return nil
+		}
+		staying := slices.DeleteFunc(r.podsOf(ctx, appID), func(pod corev1.Pod) bool { return pod.DeletionTimestamp != nil })
+		hasEnded := func(old corev1.Pod) bool {
+			return !slices.ContainsFunc(staying, func(pod corev1.Pod) bool { return pod.Name == old.Name })
+		}
+		if !slices.ContainsFunc(before, hasEnded) {
+			break
+		}
+	}
+	return err
+}
+
+// podsOf returns none if it cannot list them.
+func (r *Release) podsOf(ctx context.Context, appID string) []corev1.Pod {
+	selector := projectchart.AppSelector(r.Name) + ",app.kubernetes.io/name=" + appID
+	list, err := r.Cluster.Clientset.CoreV1().Pods(r.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
+	if err != nil {
+		return nil
+	}
+	return list.Items
 }
 
 // hasSameCode compares what decides how an app replays a workflow. A variable may be a feature flag.
