@@ -275,15 +275,18 @@ func (s *shopStory) withHelm(t *testing.T, c cluster) {
 	values := filepath.Join(c.home, "values.yaml")
 	image := regexp.MustCompile(`shop: (\S+@sha256:\w+)`).FindStringSubmatch(s.helm(t, "get", "values", "shop"))
 	runtimeImage := c.kubectl(t, "get", "deployment", "shop-traces", "-n", s.name, "-o", "jsonpath={.spec.template.spec.containers[0].image}")
-	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, runtimeImage: %q, architecture: %s, imagePullSecrets: [dapr-registry]}", image[1], runtimeImage,
-		c.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.architecture}")), 0o600))
+	require.NoError(t, os.WriteFile(values, fmt.Appendf(nil, "{images: {shop: %q}, runtimeImage: %q, architecture: %s, imagePullSecrets: [dapr-registry], backup: {bindsClaim: false}}",
+		image[1], runtimeImage, c.kubectl(t, "get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.architecture}")), 0o600))
 	secrets := regexp.MustCompile(`envRevision: "?(\w+)`).FindStringSubmatch(s.helm(t, "get", "values", "shop"))[1] // Both apps can read all secrets.
 	revisions := filepath.Join(c.home, "revisions.yaml")
 	require.NoError(t, os.WriteFile(revisions, fmt.Appendf(nil, "apps: {billing: {envRevision: %q}, orders: {envRevision: %[1]q}}", secrets), 0o600))
 	c.dapr(t, s.args("--export", "chart")...)
 	chart := filepath.Join(c.home, "chart")
 	s.helm(t, "lint", chart, "--strict", "--values", values)
-	require.Equal(t, strings.Fields(s.helm(t, "get", "manifest", "shop")), strings.Fields(s.helm(t, "template", "shop", chart, "--values", values, "--values", revisions)))
+	// The backups' copy of the values also has those that only a cluster knows, such as the names of its secrets.
+	savedValues := regexp.MustCompile(`(?m)^  values\.yaml: .*$`)
+	words := func(manifest string) []string { return strings.Fields(savedValues.ReplaceAllString(manifest, "")) }
+	require.Equal(t, words(s.helm(t, "get", "manifest", "shop")), words(s.helm(t, "template", "shop", chart, "--values", values, "--values", revisions)))
 
 	s.helm(t, "rollback", "shop", "6", "--wait")
 	require.Contains(t, c.dapr(t, s.args("--dry-run")...), "change Deployment orders")
