@@ -24,7 +24,8 @@ func (b *Block) BacklogAges(ctx context.Context) map[Subscribed]time.Duration {
 		status := topicapi.Subscription{Topic: c.Topic(), Consumer: c.Broker().ConsumerID}
 		inspect.CountWaiting(ctx, c.Broker(), inspector, &status)
 		key := Subscribed{PubSub: c.Broker().Name, Topic: c.Topic()}
-		switch waiting := status.Waiting; {
+		waiting := status.Waiting
+		switch {
 		case waiting == nil:
 		case waiting.Events == 0:
 			ages[key] = 0

@@ -28,7 +28,8 @@ func (opts *options) followEnvironment(cmd *cobra.Command) error {
 		return cmdutil.FlagErrorf("--export changes no cluster: leave out --new-cluster")
 	}
 	isNewRegistry := cmdutil.Typed(cmd.Flag("image-registry")) && opts.builder.Registry != e.Registry
-	if isNewRegistry || e.Registry == "" && opts.builder.Registry != "" {
+	isFirstRegistry := e.Registry == "" && opts.builder.Registry != ""
+	if isNewRegistry || isFirstRegistry {
 		e.Registry = opts.builder.Registry
 		e.Insecure = opts.builder.Insecure
 	}

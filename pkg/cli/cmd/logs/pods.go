@@ -17,7 +17,8 @@ import (
 // without prefixes, which scripts for Dapr's CLI expect.
 func (opts *logsOptions) showsPods(found *kubernetes.AppLogs) bool {
 	asksForApp := opts.sourceIsGiven && opts.source != "sidecar"
-	return found.IsOfProject() || asksForApp && len(found.Pods()) > 0
+	canShowApp := asksForApp && len(found.Pods()) > 0
+	return found.IsOfProject() || canShowApp
 }
 
 // showPods prints the lines of the apps and of their sidecars.

@@ -181,7 +181,8 @@ func clusterOf(cmd *cobra.Command, f *cmdutil.Factory, e *environment.Environmen
 	connect := e.Connect
 	deploys := cmd.Flag(cmdutil.NewClusterFlagName) != nil && !isSetSecret(cmd)
 	canBind := deploys || setsFirstSecret(cmd)
-	if isOn(cmd, cmdutil.NewClusterFlagName) || canBind && !e.HasCluster() {
+	getsFirstCluster := canBind && !e.HasCluster()
+	if isOn(cmd, cmdutil.NewClusterFlagName) || getsFirstCluster {
 		connect = e.Bind
 	}
 	var mu sync.Mutex

@@ -85,7 +85,8 @@ func (l listener) servesHTTP() bool {
 // matches lets a wildcard stand for one label or more, as the Gateway API does.
 func (l listener) matches(host string) bool {
 	suffix, isWildcard := strings.CutPrefix(l.Hostname, "*")
-	return l.Hostname == "" || l.Hostname == host || isWildcard && strings.HasSuffix(host, suffix)
+	matchesWildcard := isWildcard && strings.HasSuffix(host, suffix)
+	return l.Hostname == "" || l.Hostname == host || matchesWildcard
 }
 
 func (p *planner) admitsNamespace(g Gateway, l listener) bool {

@@ -64,7 +64,8 @@ func (p *planner) keepClaimTemplates() {
 // planGrowth enlarges the claims, and refuses a size that a volume cannot get.
 func (p *planner) planGrowth() {
 	for _, g := range Growths(p.Project.Name, p.Values, p.Cluster.Claims) {
-		switch why := p.Cluster.NoGrowth[g.Server]; {
+		why := p.Cluster.NoGrowth[g.Server]
+		switch {
 		case why == "":
 			p.Grow = append(p.Grow, g)
 		case g.To.Equal(sizeIn(p.Cluster.LastValues, g.Server)): // An earlier release took any size for a volume that had outlived its release.

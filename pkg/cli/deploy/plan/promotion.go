@@ -34,7 +34,8 @@ func (p *planner) takePromotedImages() {
 		app := p.Values.Apps[appID]
 		source, exists := from.Apps[appID]
 		isSameBuild := app.Dockerfile == source.Dockerfile && app.Context == source.Context && app.Target == source.Target && maps.Equal(app.BuildArgs, source.BuildArgs)
-		switch given := p.Overrides.Given; {
+		given := p.Overrides.Given
+		switch {
 		case !exists:
 			p.refuse(`%s does not have the app %s, so there is no image to promote: first run "dapr deploy -e %[1]s"`, name, appID)
 			continue

@@ -169,7 +169,8 @@ var plainTable = regexp.MustCompile(`^[a-z_][a-z0-9_]*$`)
 // tablesOf returns the table of a state store, or what the tables of another component begin with. It is "" if the app
 // names them.
 func tablesOf(c *resource.Component) string {
-	switch category := categoryOf(c); {
+	category := categoryOf(c)
+	switch {
 	case category == "state" && c.Spec.Version == "v2":
 		return c.Literal("tablePrefix") + "state"
 	case category == "state":

@@ -121,7 +121,8 @@ func (c SecretChange) checkLevels(values map[string]string) error {
 		return nil
 	}
 	for _, other := range slices.Sorted(maps.Keys(values)) {
-		switch separator := c.Store.Separator; {
+		separator := c.Store.Separator
+		switch {
 		case strings.HasPrefix(other, c.Key+separator):
 			return fmt.Errorf("%s is a group of secrets, which has %s: name one secret", c.Key, other)
 		case strings.HasPrefix(c.Key, other+separator) && c.Value != nil:

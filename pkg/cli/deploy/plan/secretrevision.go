@@ -36,7 +36,8 @@ func usersIn(files map[string][]byte) secretUsers {
 func (u secretUsers) follows(store mapping.SecretStore, appID, key string) bool {
 	assigned, isAssigned := u[store.Name][key]
 	mayUse := !isAssigned || slices.Contains(assigned.Apps, appID)
-	return slices.Contains(store.Referrers(key), appID) || mayUse && store.Allows(appID, key)
+	readsItself := mayUse && store.Allows(appID, key)
+	return slices.Contains(store.Referrers(key), appID) || readsItself
 }
 
 func checksum(value string) string {

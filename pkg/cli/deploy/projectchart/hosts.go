@@ -16,5 +16,6 @@ type Ingress struct {
 
 // HasTLS reports whether the Ingress of an app has a certificate.
 func (i Ingress) HasTLS(app App) bool {
-	return app.TLSSecret != "" || i.Issuer != "" && i.Issuer != NoIssuer
+	hasIssuer := i.Issuer != "" && i.Issuer != NoIssuer
+	return app.TLSSecret != "" || hasIssuer
 }

@@ -58,7 +58,8 @@ func (r *Release) awaitBackupJob(ctx context.Context, job *batchv1.Job, isReache
 		state := r.stateOf(ctx, job)
 		hasStarted = hasStarted || runsBackup(state)
 		var what string
-		switch failed := failedContainer(state.pod); {
+		failed := failedContainer(state.pod)
+		switch {
 		case isReached(state):
 			return nil
 		case ctx.Err() != nil:
