@@ -17,9 +17,8 @@ import (
 )
 
 const (
-	indexPage         = "docs/README.md"
-	releasesPage      = "docs/reference/releases.md"
-	olderReleasesPage = "docs/reference/older-releases.md"
+	indexPage = "docs/README.md"
+	changelog = "CHANGELOG.md"
 )
 
 func markdownFiles(t *testing.T) []string {
@@ -98,7 +97,8 @@ func TestPathIsShortAndLinked(t *testing.T) {
 	assert.LessOrEqual(t, words, maxWords, "number of words on the path: move details to other pages")
 }
 
-func TestOnlyReleasePagesNameCommitsOfReleases(t *testing.T) {
+func TestOnlyTheTableOfFormatsNamesCommitsOfReleases(t *testing.T) {
+	beforeTable, table, _ := strings.Cut(textOf(t, changelog), "\n## Releases and their formats\n")
 	// The data of each release is in a directory with the name of its commit.
 	recorded, err := filepath.Glob(filepath.Join(root, "test", "released", "testdata", strings.Repeat("[0-9a-f]", 7)+"*"))
 	require.NoError(t, err)
@@ -106,16 +106,17 @@ func TestOnlyReleasePagesNameCommitsOfReleases(t *testing.T) {
 	var hashes []string
 	for _, directory := range recorded {
 		hash := filepath.Base(directory)
-		assert.Contains(t, textOf(t, releasesPage), hash, "%s lacks the release %s", releasesPage, hash)
+		assert.Contains(t, table, hash, "the table of formats in %s lacks the release %s", changelog, hash)
 		hashes = append(hashes, hash[:7])
 	}
 	anyHash := regexp.MustCompile(strings.Join(hashes, "|"))
 	for _, file := range markdownFiles(t) {
-		if file == releasesPage || file == olderReleasesPage {
-			continue
+		text := textOf(t, file)
+		if file == changelog {
+			text = beforeTable
 		}
-		for i, line := range strings.Split(textOf(t, file), "\n") {
-			assert.Empty(t, anyHash.FindString(line), "%s:%d: describe the release in words, and link to %s", file, i+1, releasesPage)
+		for i, line := range strings.Split(text, "\n") {
+			assert.Empty(t, anyHash.FindString(line), "%s:%d: name the release by its number in %s", file, i+1, changelog)
 		}
 	}
 }
