@@ -65,7 +65,8 @@ func (s *Sidecar) newBlocks() []block.Block {
 	rules.Symptoms = s.symptoms
 	rules.Identity = s.identity.forDrivers()
 	s.tracer = tracing.New(tracing.Options{
-		AppID: s.o.AppID, Env: s.env(nil), InCluster: s.o.Mode == ModeKubernetes, Hide: s.symptoms.Hide, Log: telemetry.Scope(s.base, "dapr.runtime.trace"),
+		AppID: s.o.AppID, Namespace: s.o.Namespace, Env: s.env(nil), InCluster: s.o.Mode == ModeKubernetes,
+		Hide: s.symptoms.Hide, Log: telemetry.Scope(s.base, "dapr.runtime.trace"),
 	})
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.middleware = middleware.New(s.base)

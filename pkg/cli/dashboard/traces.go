@@ -261,7 +261,7 @@ func loadTraces(ctx context.Context, r *request) (any, error) {
 		args = append(args, "--errors")
 	}
 	if !r.Source.InCluster() && search == nil { // the command has no search
-		list.Command = r.PlainCommand(args...)
+		list.Command = r.Command(args...)
 	}
 	return list, nil
 }
@@ -314,6 +314,9 @@ func loadTrace(ctx context.Context, r *request) (any, error) {
 		return nil, missing
 	}
 	spans, err := r.Source.Place().Trace(ctx, id)
+	if foreign, ok := errors.AsType[*source.ForeignTraceError](err); ok {
+		return nil, r.foreignTrace(foreign)
+	}
 	if errors.Is(err, source.ErrNoZipkin) {
 		return nil, r.noTraces(ctx, err, local.TraceQuery{})
 	} else if len(spans) == 0 {

@@ -90,6 +90,9 @@ func readTrace(ctx context.Context, c *call, in tracesInput) (response, error) {
 		return response{}, usage("id must be a trace ID of up to 32 hexadecimal digits")
 	}
 	spans, err := c.Place().Trace(ctx, id)
+	if errors.As(err, new(*source.ForeignTraceError)) {
+		return response{}, err
+	}
 	if len(spans) == 0 {
 		return response{}, errors.Join(errors.New("the trace was not found: spans arrive a few seconds after their request, if they are sampled"), err)
 	}

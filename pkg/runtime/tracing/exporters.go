@@ -33,16 +33,17 @@ var (
 func (t *Tracer) batches(ctx context.Context, spec resource.Tracing, app *sdkresource.Resource) []*batch {
 	var all []*batch
 	name, _ := app.Set().Value("service.name")
-	endpoint := &zipkin.Endpoint{ServiceName: name.AsString()}
+	namespace, _ := app.Set().Value(zipkin.NamespaceTag)
+	from := origin{&zipkin.Endpoint{ServiceName: name.AsString()}, namespace.AsString()}
 	if spec.Stdout {
-		all = append(all, t.newBatch(&zipkinExporter{app: endpoint, post: t.toLog}, "the log"))
+		all = append(all, t.newBatch(&zipkinExporter{origin: from, post: t.toLog}, "the log"))
 	}
 	if address := spec.Zipkin.EndpointAddress; address != "" {
-		all = append(all, t.newBatch(&zipkinExporter{app: endpoint, post: toServer(address), localContent: spec.RecordMessages == nil}, address))
+		all = append(all, t.newBatch(&zipkinExporter{origin: from, post: toServer(address), localContent: spec.RecordMessages == nil}, address))
 	}
 	if address := spec.Zipkin.EndpointAddress; t.mayUseLocalStore(spec) {
 		// In a queue of their own, these spans cannot displace those that a user's Zipkin is to get.
-		local := t.newBatch(localStoreExporter{&zipkinExporter{app: endpoint, post: toServer(address)}}, address)
+		local := t.newBatch(localStoreExporter{&zipkinExporter{origin: from, post: toServer(address)}}, address)
 		local.unsampled = true
 		all = append(all, local)
 	}
@@ -58,11 +59,15 @@ func (t *Tracer) batches(ctx context.Context, spec resource.Tracing, app *sdkres
 
 // app returns what all spans say about the app.
 func (t *Tracer) app() *sdkresource.Resource {
-	name := sdkresource.NewSchemaless(attribute.String("service.name", t.o.AppID))
-	merged, err := sdkresource.Merge(name, sdkresource.Environment())
+	attributes := []attribute.KeyValue{attribute.String("service.name", t.o.AppID)}
+	if !t.o.InCluster && t.o.Namespace != "" {
+		attributes = append(attributes, attribute.String(zipkin.NamespaceTag, t.o.Namespace))
+	}
+	own := sdkresource.NewSchemaless(attributes...)
+	merged, err := sdkresource.Merge(own, sdkresource.Environment())
 	if err != nil {
 		t.o.Log.Warn("OTEL_RESOURCE_ATTRIBUTES has no effect", "error", err)
-		return name
+		return own
 	}
 	return merged
 }

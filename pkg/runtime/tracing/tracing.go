@@ -29,6 +29,8 @@ import (
 type Options struct {
 	// AppID names the app in its spans, unless OTEL_SERVICE_NAME or OTEL_RESOURCE_ATTRIBUTES does.
 	AppID string
+	// Namespace is that of the sidecar. Spans have it outside a cluster, where all projects share one trace store.
+	Namespace string
 	// Env resolves the headers for the collector, and reads environment variables.
 	Env resource.Env
 	// InCluster says that the sidecar runs in Kubernetes mode, where spans have messages only if the Configuration asks.

@@ -20,10 +20,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
 )
 
+// origin is what each span says about the sidecar that has made it.
+type origin struct {
+	app *zipkin.Endpoint
+	// namespace may be "".
+	namespace string
+}
+
 // zipkinExporter sends spans in Zipkin's format. OpenTelemetry's exporter for Zipkin is deprecated,
 // drops links, and writes the names of spans and apps in lower case.
 type zipkinExporter struct {
-	app *zipkin.Endpoint
+	origin
 	// post returns the header of the server's response, if there is one.
 	post func(context.Context, []byte) (http.Header, error)
 	// localContent says that only the local trace store may get the messages of model calls.
@@ -55,6 +62,9 @@ func (e *zipkinExporter) convert(s sdktrace.ReadOnlySpan) zipkin.Span {
 		TraceID: s.SpanContext().TraceID().String(), ID: s.SpanContext().SpanID().String(), Name: s.Name(),
 		Timestamp: s.StartTime().UnixMicro(), Duration: max(s.EndTime().Sub(s.StartTime()).Microseconds(), 1),
 		LocalEndpoint: e.app, Tags: tags(s.Attributes()),
+	}
+	if e.namespace != "" {
+		out.Tags[zipkin.NamespaceTag] = e.namespace
 	}
 	if s.Parent().IsValid() {
 		out.ParentID = s.Parent().SpanID().String()

@@ -40,6 +40,10 @@ type Annotation struct {
 // ErrorTag is the tag with the error of a failed span.
 const ErrorTag = "error"
 
+// NamespaceTag is the tag with the namespace of the self-hosted sidecar that made a span. The local trace store tells the
+// traces of projects apart by it.
+const NamespaceTag = "dapr.namespace"
+
 // Service returns the name of the app that made the span.
 func (s *Span) Service() string {
 	if s.LocalEndpoint == nil {

@@ -53,15 +53,21 @@ func (m machine) AppsWithLogs(context.Context) ([]string, error) {
 }
 
 func (m machine) Traces(ctx context.Context, q local.TraceQuery) ([][]zipkin.Span, error) {
+	q.Namespace = m.Namespace
 	return local.Traces(ctx, m.Layout, m.Env, q)
 }
 
 func (m machine) Trace(ctx context.Context, id string) ([]zipkin.Span, error) {
-	return local.Trace(ctx, m.Layout, m.Env, id)
+	spans, err := local.Trace(ctx, m.Layout, m.Env, id)
+	namespaces := NamespacesOf(spans)
+	if m.Namespace != "" && len(namespaces) > 0 && !slices.Contains(namespaces, m.Namespace) {
+		return nil, &ForeignTraceError{ID: spans[0].TraceID, Namespace: namespaces[0]}
+	}
+	return spans, err
 }
 
 func (m machine) TracedApps(ctx context.Context) ([]string, error) {
-	return local.TracedApps(ctx, m.Layout, m.Env)
+	return local.TracedApps(ctx, m.Layout, m.Env, m.Namespace)
 }
 
 func (m machine) MayHaveJobs() bool {

@@ -32,8 +32,9 @@ type Place interface {
 	AppsWithLogs(ctx context.Context) ([]string, error)
 
 	// Traces returns the spans of the newest traces. A cluster's come from its project's trace store, or from its Zipkin.
+	// On this machine, a trace that names no namespace is in all of them, and the namespace "" has all traces.
 	Traces(ctx context.Context, q local.TraceQuery) ([][]zipkin.Span, error)
-	// Trace returns the spans of one trace, whose id must be hexadecimal.
+	// Trace returns the spans of one trace, whose id must be hexadecimal. That of another namespace is a *ForeignTraceError.
 	Trace(ctx context.Context, id string) ([]zipkin.Span, error)
 	// TracedApps returns the apps that have spans.
 	TracedApps(ctx context.Context) ([]string, error)

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/tracetree"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi/addressed"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/pkg/telemetry/zipkin"
@@ -33,8 +34,6 @@ type traceOptions struct {
 	query  local.TraceQuery
 	follow bool
 	output string
-	// namespace is "" for that of the kubeconfig's context.
-	namespace string
 }
 
 // NewCmdTrace returns the command "dapr trace".
@@ -51,7 +50,8 @@ of that trace with their durations. A terminal shows the dashboard's titles, suc
 The sidecars of "dapr run" send traces as spec.tracing of their Configuration says. The
 Configuration that "dapr init" writes sends all traces to port 9411. If nothing listens
 there, "dapr run" collects them and keeps them for a day. An app can send its own spans to
-the same port, in the formats of Zipkin or OpenTelemetry.
+the same port, in the formats of Zipkin or OpenTelemetry. In a project's directory, or with
+--namespace, show only the traces of that namespace, and elsewhere all of this machine.
 
 With --environment or --kubernetes, show the traces of a namespace in a cluster. They come
 from the trace store that "dapr deploy" runs beside a project, or from the Service of Zipkin
@@ -73,9 +73,6 @@ that a Configuration names.`,
 			if opts.query.Limit < 0 || opts.query.Limit > maxLimit {
 				return cmdutil.FlagErrorf("--limit %d: use a number from 1 to %d, or 0 for all", opts.query.Limit, maxLimit)
 			}
-			if !opts.Kubernetes && cmdutil.Typed(cmd.Flag("namespace")) {
-				return cmdutil.FlagErrorf("--namespace needs --kubernetes: the traces of this machine are not divided by namespace")
-			}
 			run := listRun
 			if len(args) > 0 {
 				run = oneRun
@@ -84,7 +81,7 @@ that a Configuration names.`,
 					return cmdutil.FlagErrorf("%q is not the ID of a trace: \"dapr trace\" lists them", args[0])
 				}
 			}
-			src, err := opts.source()
+			src, err := opts.source(cmdutil.MachineNamespace(cmd))
 			if err != nil {
 				return err
 			}
@@ -104,18 +101,18 @@ that a Configuration names.`,
 	flags.BoolVarP(&opts.follow, "follow", "f", false, "Show new traces as they come")
 	cmdutil.KubernetesFlag(flags, f, "Show the traces of a namespace in the current Kubernetes cluster")
 	cmdutil.CommandLineOnly(flags, "kubernetes") // DAPR_KUBERNETES has never moved this command to a cluster.
-	flags.StringVar(&opts.namespace, "namespace", "", "With -k: namespace of the apps (default: that of the context)")
+	flags.String("namespace", "default", "Namespace of the apps")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")
 	_ = cmd.RegisterFlagCompletionFunc("app", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	return cmd
 }
 
-// source returns this machine, or a namespace of the cluster.
-func (opts *traceOptions) source() (source.Source, error) {
-	src, err := opts.Source(cmp.Or(opts.namespace, "default"))
-	if src.InCluster() && opts.namespace == "" {
-		src.Namespace = src.Cluster.Namespace()
+// source returns a namespace, or all of this machine if neither the command line nor a project chooses one.
+func (opts *traceOptions) source(namespace sidecarapi.Namespace) (source.Source, error) {
+	src, err := opts.Source(namespace.Name)
+	if src.OnMachine() && !namespace.Only {
+		src.Namespace = ""
 	}
 	return src, err
 }
@@ -231,7 +228,7 @@ func (opts *traceOptions) noteUntraced(ctx context.Context, src source.Source) {
 	if !src.OnMachine() {
 		return
 	}
-	running, _ := sidecars.Finder{Layout: src.Layout}.List(ctx, "") // the traces do not depend on it
+	running, _ := sidecars.Finder{Layout: src.Layout}.List(ctx, src.Namespace) // the traces do not depend on it
 	running = slices.DeleteFunc(running, func(s sidecars.Sidecar) bool { return opts.query.AppID != "" && s.AppID != opts.query.AppID })
 	if why := running.Explain("", instances.DefaultTraces); why != "" {
 		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Info, why)

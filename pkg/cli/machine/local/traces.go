@@ -51,7 +51,9 @@ func Address(value string) string {
 
 // TraceQuery selects traces. The zero value selects the newest ones.
 type TraceQuery struct {
-	AppID string
+	// Namespace leaves out the traces of other namespaces of this machine. A source sets it.
+	Namespace string
+	AppID     string
 	// Failed selects traces with an error, and Longer those with a step that took at least this time.
 	Failed bool
 	Longer time.Duration
@@ -67,6 +69,9 @@ var ErrNoTraces = errors.New("there are no traces on this machine")
 // Values returns the query for the route "traces" of Zipkin's API.
 func (q TraceQuery) Values() url.Values {
 	values := url.Values{"limit": {strconv.Itoa(q.Limit)}}
+	if q.Namespace != "" {
+		values.Set("namespace", q.Namespace)
+	}
 	if q.AppID != "" {
 		values.Set("serviceName", q.AppID)
 	}
@@ -92,9 +97,9 @@ func Traces(ctx context.Context, l layout.Layout, env []string, q TraceQuery) (t
 	return traces, err
 }
 
-// TracedApps returns the apps that have spans, sorted.
-func TracedApps(ctx context.Context, l layout.Layout, env []string) (ids []string, err error) {
-	err = readTraces(ctx, l, env, "services", &ids)
+// TracedApps returns the apps that have spans in a namespace, sorted.
+func TracedApps(ctx context.Context, l layout.Layout, env []string, namespace string) (ids []string, err error) {
+	err = readTraces(ctx, l, env, "services?namespace="+url.QueryEscape(namespace), &ids)
 	return ids, err
 }
 

@@ -33,7 +33,8 @@ const maxBody = 16 << 20
 // receiveTimeout is how long a client may take to send a request.
 const receiveTimeout = time.Minute
 
-// API returns the part of Zipkin's API that reads traces. Unlike Zipkin, it keeps the case of names.
+// API returns the part of Zipkin's API that reads traces. Unlike Zipkin, it keeps the case of names, and the
+// routes "traces" and "services" take a "namespace".
 func (s *Store) API() http.Handler { return s.api(func(result any) any { return result }) }
 
 // api passes each result through present.
@@ -50,14 +51,17 @@ func (s *Store) api(present func(result any) any) http.Handler {
 			_ = json.NewEncoder(w).Encode(present(result)) // an error means that the client has left
 		})
 	}
-	get("services", func(ctx context.Context, _ *http.Request) (any, error) { return s.Services(ctx) })
+	get("services", func(ctx context.Context, r *http.Request) (any, error) {
+		return s.Services(ctx, r.FormValue("namespace"))
+	})
 	get("spans", func(ctx context.Context, r *http.Request) (any, error) {
 		return s.Names(ctx, r.FormValue("serviceName"))
 	})
 	get("traces", func(ctx context.Context, r *http.Request) (any, error) {
 		until, since := period(r)
 		return s.Traces(ctx, Query{
-			Service: r.FormValue("serviceName"), Name: r.FormValue("spanName"), Failed: r.FormValue("annotationQuery") == zipkin.ErrorTag,
+			Namespace: r.FormValue("namespace"),
+			Service:   r.FormValue("serviceName"), Name: r.FormValue("spanName"), Failed: r.FormValue("annotationQuery") == zipkin.ErrorTag,
 			Longer: time.Duration(number(r, "minDuration", 0)) * time.Microsecond, Since: since, Until: until, Limit: min(number(r, "limit", 10), 1000),
 		})
 	})

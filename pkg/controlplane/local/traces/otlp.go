@@ -40,15 +40,22 @@ func (e *exports) Export(ctx context.Context, req *collectorv1.ExportTraceServic
 func fromOTLP(req *collectorv1.ExportTraceServiceRequest, id func([]byte) string) []zipkin.Span {
 	var all []zipkin.Span
 	for _, r := range req.GetResourceSpans() {
-		service := ""
+		var service, namespace string
 		for _, a := range r.GetResource().GetAttributes() {
-			if a.GetKey() == "service.name" {
+			switch a.GetKey() {
+			case "service.name":
 				service = a.GetValue().GetStringValue()
+			case zipkin.NamespaceTag:
+				namespace = a.GetValue().GetStringValue()
 			}
 		}
 		for _, scope := range r.GetScopeSpans() {
 			for _, s := range scope.GetSpans() {
-				all = append(all, convert(service, s, id))
+				span := convert(service, s, id)
+				if namespace != "" {
+					span.Tags[zipkin.NamespaceTag] = namespace
+				}
+				all = append(all, span)
 			}
 		}
 	}

@@ -174,7 +174,8 @@ func normalize(s *zipkin.Span) error {
 		s.Annotations[i].Value = printable.Head(s.Annotations[i].Value, maxTag)
 	}
 	for name, value := range s.Tags {
-		if len(s.Tags) > maxTags && name != zipkin.ErrorTag || len(name) > maxTag {
+		isSurplus := len(s.Tags) > maxTags && name != zipkin.ErrorTag && name != zipkin.NamespaceTag
+		if isSurplus || len(name) > maxTag {
 			delete(s.Tags, name)
 			continue
 		}
@@ -222,6 +223,8 @@ func (s *Store) clean(ctx context.Context, added int) error {
 
 // Query selects traces. The zero value selects all.
 type Query struct {
+	// Namespace leaves out the traces that only sidecars of other namespaces have taken part in. Empty matches all.
+	Namespace string
 	// Service and Name select traces by a span's service and name. Empty matches all.
 	Service, Name string
 	// Failed selects traces with an error.
@@ -234,16 +237,22 @@ type Query struct {
 	Limit int
 }
 
+// namespaceOfSpan is the SQL for the namespace of a row. It is NULL for an app's own spans, and for those of earlier releases.
+const namespaceOfSpan = `json ->> '$.tags."` + zipkin.NamespaceTag + `"'`
+
 // Traces returns the spans of the newest traces that match, the newest trace first.
 func (s *Store) Traces(ctx context.Context, q Query) ([][]zipkin.Span, error) {
 	until := q.Until
 	if until.IsZero() {
 		until = time.Now().Add(maxAge) // clocks differ
 	}
-	ids, err := column[string](ctx, s, `SELECT trace FROM spans
-		WHERE start >= ? AND start <= ? AND (? = '' OR service = ? COLLATE NOCASE) AND (? = '' OR name = ? COLLATE NOCASE) AND duration >= ? AND failed >= ?
-		GROUP BY trace ORDER BY min(start) DESC LIMIT ?`,
-		max(q.Since.UnixMicro(), 0), until.UnixMicro(), q.Service, q.Service, q.Name, q.Name, q.Longer.Microseconds(), q.Failed, q.Limit)
+	// The inner LIMIT keeps the two queries apart, so that SQLite parses the JSON of spans only until it has enough traces.
+	ids, err := column[string](ctx, s, `SELECT trace FROM (SELECT trace FROM spans
+			WHERE start >= ? AND start <= ? AND (? = '' OR service = ? COLLATE NOCASE) AND (? = '' OR name = ? COLLATE NOCASE) AND duration >= ? AND failed >= ?
+			GROUP BY trace ORDER BY min(start) DESC LIMIT -1) AS found
+		WHERE ? = '' OR (SELECT max(`+namespaceOfSpan+` = ?) FROM spans WHERE trace = found.trace) IS NOT 0 LIMIT ?`,
+		max(q.Since.UnixMicro(), 0), until.UnixMicro(), q.Service, q.Service, q.Name, q.Name, q.Longer.Microseconds(), q.Failed,
+		q.Namespace, q.Namespace, q.Limit)
 	if err != nil {
 		return nil, err
 	}
@@ -289,9 +298,10 @@ func (s *Store) trace(ctx context.Context, id string, room *int) ([]zipkin.Span,
 	return spans, nil
 }
 
-// Services returns the names of all apps with spans.
-func (s *Store) Services(ctx context.Context) ([]string, error) {
-	return column[string](ctx, s, "SELECT DISTINCT service FROM spans WHERE service != '' ORDER BY service")
+// Services returns the names of the apps that have spans of a namespace, or spans without one. "" stands for all namespaces.
+func (s *Store) Services(ctx context.Context, namespace string) ([]string, error) {
+	return column[string](ctx, s, `SELECT DISTINCT service FROM spans
+		WHERE service != '' AND (?1 = '' OR coalesce(`+namespaceOfSpan+`, ?1) = ?1) ORDER BY service`, namespace)
 }
 
 // Names returns the names of an app's spans.

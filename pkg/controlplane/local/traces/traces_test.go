@@ -265,3 +265,33 @@ func TestSpansAreReplacedAndDeletedInEachLayout(t *testing.T) {
 		})
 	}
 }
+
+func TestANamespaceHasItsTracesAndThoseThatNameNone(t *testing.T) {
+	s := open(t)
+	in := func(namespace string) map[string]string { return map[string]string{zipkin.NamespaceTag: namespace} }
+	spans := []zipkin.Span{
+		span("old", "a", "1", "", nil),
+		span("orders", "b", "1", "", in("shop")), span("old", "b", "2", "1", nil),
+		span("orders", "c", "1", "", in("shop")), span("stock", "c", "2", "1", in("outlet")),
+		span("stock", "d", "1", "", in("outlet")),
+	}
+	for i := range spans {
+		spans[i].Timestamp += int64(i)
+	}
+	require.NoError(t, s.Add(t.Context(), spans))
+	newest := func(namespace string, limit int) (ids string) {
+		found, err := s.Traces(t.Context(), traces.Query{Namespace: namespace, Limit: limit})
+		require.NoError(t, err)
+		for _, spans := range found {
+			ids += spans[0].TraceID
+		}
+		return ids
+	}
+	require.Equal(t, "dcba", newest("", 10))
+	require.Equal(t, "dca", newest("outlet", 10))
+	require.Equal(t, "cb", newest("shop", 2))
+	require.Equal(t, "a", newest("default", 1))
+	apps, err := s.Services(t.Context(), "shop")
+	require.NoError(t, err)
+	require.Equal(t, []string{"old", "orders"}, apps)
+}
