@@ -47,7 +47,7 @@ func (s *snapshot) restarts() map[string]kubernetes.Exit {
 			for _, e := range kubernetes.Exits(pod) {
 				// A container without a readiness probe is ready whenever it runs, also between two crashes.
 				keepsExiting := e.Container != inject.ContainerName && e.Restarts > 1
-				isInDoubt := keepsExiting || !isReady(pod)
+				isInDoubt := keepsExiting || !kubernetes.PodReady(pod)
 				if kubernetes.PodActive(pod) && e.IsRecent(s.Now()) && isInDoubt {
 					restarts[app] = e
 				}

@@ -22,19 +22,9 @@ func isReplica(pod *corev1.Pod) bool {
 	return (inject.Enabled(pod.Annotations) || inject.HasSidecar(pod)) && !isOfJob && !runsOnce && !kubernetes.PodEnded(pod)
 }
 
-// isReady reports whether Kubernetes sends requests to a pod. On a lost node, only the condition changes, and not the
-// status of the containers.
-func isReady(pod *corev1.Pod) bool {
-	hasUnreadyContainer := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready })
-	isUnready := slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue
-	})
-	return kubernetes.PodActive(pod) && pod.Status.Phase == corev1.PodRunning && !hasUnreadyContainer && !isUnready
-}
-
 func countReady(pods []*corev1.Pod) (n int) {
 	for _, pod := range pods {
-		if isReady(pod) {
+		if kubernetes.PodReady(pod) {
 			n++
 		}
 	}
