@@ -50,6 +50,7 @@ const (
 	databaseUp = `dapr_component_server_up{namespace="shop",component="state",server="postgres",pod="a"}`
 	brokerUp   = `dapr_component_server_up{namespace="shop",component="events",server="redis",pod="a"}`
 	noTable    = `dapr_component_server_table_missing{namespace="shop",component="state",server="postgres"}`
+	noTopic    = `dapr_component_server_table_missing{namespace="shop",component="events",server="redis"}`
 	brokerUse  = `dapr_component_server_memory_used_ratio{namespace="shop",component="events",server="redis"}`
 	backlogAge = `dapr_component_pubsub_backlog_age_seconds{namespace="shop",app_id="orders",component="events",topic="paid"}`
 	readyPods  = `kube_statefulset_status_replicas_ready{namespace="shop",statefulset="store-postgres"}`
@@ -64,7 +65,7 @@ const (
 
 // healthyProject is three hours in which nothing is wrong.
 var healthyProject = series{
-	databaseUp: "1x180", brokerUp: "1x180", noTable: "0x180", brokerUse: "0.84x180", backlogAge: "600x180", readyPods: "1x180",
+	databaseUp: "1x180", brokerUp: "1x180", noTable: "0x180", noTopic: "0x180", brokerUse: "0.84x180", backlogAge: "600x180", readyPods: "1x180",
 	volumeUsed: "84x180", volumeFree: "16x180", claimInfo + `a"}`: "1x180", scheduled: "60x180", succeeded: "120x180", nextRun: "86400x180",
 }
 
@@ -73,7 +74,7 @@ func TestProjectAlertsFire(t *testing.T) {
 	text, rules := projectRules(t)
 	elsewhere := series{}
 	broken := series{
-		databaseUp: "1x177 0x2", brokerUp: "1x177 0x2", noTable: "0x177 1x2", brokerUse: "0.86x180", backlogAge: "1000x180", readyPods: "1x160 0x19",
+		databaseUp: "1x177 0x2", brokerUp: "1x177 0x2", noTable: "0x177 1x2", noTopic: "0x177 1x2", brokerUse: "0.86x180", backlogAge: "1000x180", readyPods: "1x160 0x19",
 		volumeUsed: "86x180", volumeFree: "14x180", claimInfo + `a"}`: "1x90 stale", claimInfo + `b"}`: "_x100 1x80", succeeded: "30x180",
 		stalled: "2x180", deadLetters: "_x175 1x5",
 	}
@@ -217,4 +218,11 @@ func TestAnIdleSidecarShowsItsServers(t *testing.T) {
 	await(down, 0)
 	await(full, 1)
 	await(brokerDown, 0)
+
+	flushed := rules["DaprProjectBrokerEmpty"].Expr
+	require.NoError(t, client.ConfigSet(t.Context(), "maxmemory", "0").Err())
+	await(full, 0)
+	await(flushed, 0)
+	require.NoError(t, client.FlushAll(t.Context()).Err())
+	await(flushed, 1)
 }

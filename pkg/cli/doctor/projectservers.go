@@ -69,7 +69,7 @@ func (s *snapshot) absence(p project, server health.Server) (_ Finding, isAway b
 	case server.Replicas == 0:
 		return problem("the server %s/%s is down: it is scaled to 0", p.Namespace, name).WithEffect(outageEffects[server.Name]).
 			WithFix("kubectl scale statefulset/%s -n %s --replicas=1", name, p.Namespace), true
-	case server.Pod != nil && isReady(server.Pod):
+	case server.Pod != nil && kubernetes.PodReady(server.Pod):
 		return Finding{}, false
 	case server.Pod == nil && isNew, server.Pod != nil && s.isStarting(server.Pod):
 		return unchecked("the server "+name, info("the server %s/%s is starting", p.Namespace, name)).WithFix(`run "dapr doctor" again`), true
@@ -158,6 +158,9 @@ func serverFault(p project, pod string, server symptom.Server) (_ Finding, isFau
 	case server.Down != "":
 		return problem("%s is down, as the pod %s sees it: %s", name, pod, server.Down).WithEffect("the component's calls fail").
 			WithFix("start the server, or repair the network or the login"), true
+	case server.MissingTable != "" && server.Product == "redis":
+		return problem("%s has been emptied: it has lost the topic %s", name, server.MissingTable).
+			WithEffect("the events that were waiting are gone").WithFix(`restore a backup with "dapr restore", or restart the apps to accept the loss`), true
 	case server.MissingTable != "":
 		return problem("%s is empty: its table %s has vanished", name, server.MissingTable).
 			WithEffect("the component's data is gone, and its calls fail").WithFix(`restore a backup with "dapr restore", or restart the apps to begin with an empty table`), true

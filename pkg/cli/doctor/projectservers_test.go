@@ -130,6 +130,7 @@ func TestTheServersAndBackupsOfAProject(t *testing.T) {
 			"info: the server shop/shop-postgres is ready, but its free space is unknown", "info: the server shop/shop-redis is ready, but",
 		}},
 		"empty": {func(w *shopWorld) { w.store.MissingTable = "state" }, []string{"error: the server of the component statestore in the project shop/shop is empty"}},
+		"flushed": {func(w *shopWorld) { w.broker.MissingTable = "paid" }, []string{"error: the server of the component pubsub in the project shop/shop has been emptied"}},
 		"own servers": {func(w *shopWorld) {
 			w.useOwnServers()
 			w.store.Down = "refused"

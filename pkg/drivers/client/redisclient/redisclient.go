@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
@@ -37,6 +38,8 @@ type Client struct {
 	gates       *gates
 	risks       *driverreport.RiskWatcher
 	probed      *driverreport.ServerWatcher
+	// lostTopic is nil unless NoteLostTopic was called.
+	lostTopic atomic.Pointer[string]
 }
 
 // Close closes the connections.

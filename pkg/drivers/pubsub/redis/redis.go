@@ -44,6 +44,8 @@ type driver struct {
 	trimWarning rate.Sometimes
 	// unreadWarnings has a *rate.Sometimes for each topic that has lost events without a subscriber.
 	unreadWarnings sync.Map
+	// cutOff has each broker.Subscriber whose last session has failed. Its next one must find its group.
+	cutOff sync.Map
 
 	mu sync.Mutex
 	// unreleased has, by group, the consumers of sessions that could not release their events.

@@ -103,6 +103,7 @@ func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*br
 				err = step(ctx)
 			}
 			if ctx.Err() == nil {
+				s.cutOff.Store(s.subscriber(), nil)
 				s.reader.noteFailure(ctx)
 				select {
 				case failed <- fmt.Errorf("read the stream %s: %w", s.topic, err):
@@ -174,6 +175,12 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest, g
 	if !exists {
 		d.reader.noteFailure(ctx)
 		return nil, fmt.Errorf("create the consumer group %s: %w", group, err)
+	}
+	// Other groups than the app's own are deleted once their readers have been away for a while.
+	_, wasCutOff := d.cutOff.LoadAndDelete(broker.Subscriber{Topic: req.Topic, Consumer: group})
+	isLasting := group == d.consumerID && d.temporary == nil
+	if wasCutOff && isLasting && err == nil {
+		d.client.NoteLostTopic(req.Topic)
 	}
 	if d.temporary != nil {
 		d.temporary.groups.Store(broker.Subscriber{Topic: req.Topic, Consumer: group}, nil)

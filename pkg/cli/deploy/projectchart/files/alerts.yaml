@@ -18,12 +18,19 @@ groups:
           summary: Sidecars of PROJECT cannot reach Redis, so events are neither published nor delivered.
           description: Run "dapr doctor -k -n NAMESPACE".
       - alert: DaprProjectDatabaseEmpty
-        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="NAMESPACE"}) == 1
+        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="NAMESPACE",server="postgres"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: PostgreSQL has lost the table of the component {{ $labels.component }} of PROJECT.
           description: Restore a backup. A sidecar that restarts creates an empty table, which ends this alert but not the loss.
+      - alert: DaprProjectBrokerEmpty
+        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="NAMESPACE",server="redis"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Redis has lost a topic of the component {{ $labels.component }} of PROJECT, with its waiting events.
+          description: Restore a backup, or restart the apps to accept the loss.
       - alert: DaprProjectBrokerFillingUp
         expr: max by (namespace) (dapr_component_server_memory_used_ratio{namespace="NAMESPACE",server="redis"}) > 0.85
         for: 5m
