@@ -68,7 +68,7 @@ func (r *resources) hideSecretsOfResources(app runfile.App, config *resource.Con
 		case catalog.Canonical(c.Spec.Type) == envSecrets:
 			// The sidecar has these beside the app's own variables.
 			deny(secrets, c.Name(), projectchart.PostgresVariable, projectchart.RedisVariable)
-		case categoryOf(c) == "secretstores":
+		case CategoryOf(c) == "secretstores":
 			r.hideSecretsIn(c.Name(), secrets)
 		}
 	}

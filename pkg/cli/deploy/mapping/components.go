@@ -18,8 +18,8 @@ const (
 	envSecrets  = "secretstores.local.env"
 )
 
-// categoryOf returns the first part of a component's type, such as "state".
-func categoryOf(c *resource.Component) string {
+// CategoryOf returns the first part of a component's type, such as "state".
+func CategoryOf(c *resource.Component) string {
 	category, _, _ := strings.Cut(catalog.Canonical(c.Spec.Type), ".")
 	return category
 }

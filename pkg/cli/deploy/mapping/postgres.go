@@ -52,12 +52,12 @@ func (r *resources) movePostgres(c *resource.Component) place {
 	host := cmp.Or(connection["hostaddr"], connection["host"])
 	isLocal := namesThisMachine(host) || strings.HasPrefix(host, "/") // the latter is the directory of a socket
 	// The bundled server has neither the extension for vectors, nor the table and trigger of a configuration store.
-	needsMore := categoryOf(c) == "vector" && !r.mayHaveVectors() || categoryOf(c) == "configuration"
+	needsMore := CategoryOf(c) == "vector" && !r.mayHaveVectors() || CategoryOf(c) == "configuration"
 	if isGiven || !isLocal || needsMore && r.options.Given.Postgres.Own() == "" {
 		return place{}
 	}
 	remove(c, postgresConnection...)
-	if categoryOf(c) == "bindings" {
+	if CategoryOf(c) == "bindings" {
 		r.warn("%s: the Component %s uses the project's PostgreSQL, which has none of the tables of this machine", c.Source, c.Name())
 	}
 	database := cmp.Or(connection["database"], connection["dbname"], connection["user"], "postgres")
@@ -99,7 +99,7 @@ func connectionOf(c *resource.Component) map[string]string {
 // tableSettings returns the settings that name a component's tables, with their defaults.
 func tableSettings(c *resource.Component) [][2]string {
 	switch {
-	case categoryOf(c) == "bindings", categoryOf(c) == "configuration": // the app chooses its tables
+	case CategoryOf(c) == "bindings", CategoryOf(c) == "configuration": // the app chooses its tables
 		return nil
 	case reads(c, "tablePrefix"):
 		return [][2]string{{"tablePrefix", ""}}
@@ -113,12 +113,12 @@ func tablesOf(c *resource.Component) []string {
 	for _, s := range tableSettings(c) {
 		table := cmp.Or(c.Literal(s[0]), s[1])
 		if s[0] == "tablePrefix" {
-			table += categoryOf(c)
+			table += CategoryOf(c)
 		}
 		tables = append(tables, strings.ToLower(table))
 	}
 	if tables == nil {
-		return []string{"any of the " + categoryOf(c)}
+		return []string{"any of the " + CategoryOf(c)}
 	}
 	return tables
 }

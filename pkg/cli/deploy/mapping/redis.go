@@ -55,7 +55,7 @@ func (r *resources) moveRedis(c *resource.Component) place {
 		r.refuse("%s: queryIndexes of the Component %s needs Redis with JSON and search, which the project's Redis lacks: "+
 			"name an image that has them with --set redis.image=IMAGE, or your own server with --set redis.host=HOST:PORT", c.Source, c.Name())
 	}
-	if categoryOf(c) == "configuration" {
+	if CategoryOf(c) == "configuration" {
 		r.warn("%s: the Component %s reads the project's Redis, which has none of the items of this machine", c.Source, c.Name())
 	}
 	return place{server: onRedis, origin: "the Redis on port " + port}
@@ -69,8 +69,8 @@ func redisDB(c *resource.Component) int {
 // shareKeys reports whether two components can overwrite or read each other's data on one Redis.
 func shareKeys(a, b *resource.Component) bool {
 	// Topics and locks have names that the keys of the other categories lack.
-	hasOwnKeys := func(c *resource.Component) bool { return categoryOf(c) == "pubsub" || categoryOf(c) == "lock" }
-	mayMeet := categoryOf(a) == categoryOf(b) || !hasOwnKeys(a) && !hasOwnKeys(b)
+	hasOwnKeys := func(c *resource.Component) bool { return CategoryOf(c) == "pubsub" || CategoryOf(c) == "lock" }
+	mayMeet := CategoryOf(a) == CategoryOf(b) || !hasOwnKeys(a) && !hasOwnKeys(b)
 	return mayMeet && redisDB(a) == redisDB(b)
 }
 

@@ -209,7 +209,7 @@ func (r *resources) areEqual(a, b *used) bool {
 // canReplaceDefault reports whether a component of the project can do for another app what a default of "dapr init" does.
 func canReplaceDefault(own, initial *used) bool {
 	a, b := own.component(), initial.component()
-	return initial.isDefault && a != nil && a.InScope(initial.apps[0]) && categoryOf(a) == categoryOf(b) && isForActors(a) == isForActors(b)
+	return initial.isDefault && a != nil && a.InScope(initial.apps[0]) && CategoryOf(a) == CategoryOf(b) && isForActors(a) == isForActors(b)
 }
 
 // addToValues adds each resource for the apps that load it on this machine.

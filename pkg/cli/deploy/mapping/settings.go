@@ -48,7 +48,7 @@ func references(one resource.Resource) (pairs []resource.NameValuePair, store st
 	switch one := one.(type) {
 	case *resource.Component:
 		// A binding may read more than the catalog knows, such as the headers of bindings.http.
-		isUnused := func(p resource.NameValuePair) bool { return !reads(one, p.Name) && categoryOf(one) != "bindings" }
+		isUnused := func(p resource.NameValuePair) bool { return !reads(one, p.Name) && CategoryOf(one) != "bindings" }
 		return slices.DeleteFunc(slices.Clone(one.Spec.Metadata), isUnused), one.Auth.SecretStore
 	case *resource.HTTPEndpoint:
 		pairs = append([]resource.NameValuePair{pairOf(endpointURL, one.Spec.BaseURL)}, one.Spec.Headers...)

@@ -14,7 +14,7 @@ func (p *Project) mayHaveVectors() bool {
 
 // replaceIndex gives a search or vector store in SQLite its own tables in the project's PostgreSQL.
 func (r *resources) replaceIndex(c *resource.Component, dir string) place {
-	category := categoryOf(c)
+	category := CategoryOf(c)
 	if category == "vector" && !r.mayHaveVectors() {
 		r.refuse("%s: the Component %s needs the extension pgvector when it is deployed, which the bundled PostgreSQL lacks: add --set postgres.image=%s, "+
 			"or name your own server in postgres.connectionSecret. That image sorts text in another order, so if the server has data, back it up and restore it into a new volume",

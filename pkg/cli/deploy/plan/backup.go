@@ -9,10 +9,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/resource/catalog"
 )
 
 // Backup is what the file of a backup says about its project.
@@ -104,11 +104,6 @@ func componentsIn(objects []projectchart.Object) (all []*resource.Component) {
 	return all
 }
 
-func categoryOf(c *resource.Component) string {
-	category, _, _ := strings.Cut(catalog.Canonical(c.Spec.Type), ".")
-	return category
-}
-
 // unsaved returns the components whose data is on a server that the backup has not read.
 func (b *Backup) unsaved() []*resource.Component {
 	objects := slices.Clone(b.Values.Resources)
@@ -119,7 +114,7 @@ func (b *Backup) unsaved() []*resource.Component {
 		objects = append(objects, b.Values.Redis.Components...)
 	}
 	return slices.DeleteFunc(componentsIn(objects), func(c *resource.Component) bool {
-		return contentOf[categoryOf(c)] == "" || c.Name() == b.Values.Backup.Store
+		return contentOf[mapping.CategoryOf(c)] == "" || c.Name() == b.Values.Backup.Store
 	})
 }
 
@@ -130,7 +125,7 @@ var contentOf = map[string]string{"state": "state", "pubsub": "events", "binarys
 func (b *Backup) Lacks() (sentences []string) {
 	var elsewhere []string
 	for _, c := range b.unsaved() {
-		elsewhere = append(elsewhere, fmt.Sprintf("the %s of %s (%s)", contentOf[categoryOf(c)], c.Name(), c.Spec.Type))
+		elsewhere = append(elsewhere, fmt.Sprintf("the %s of %s (%s)", contentOf[mapping.CategoryOf(c)], c.Name(), c.Spec.Type))
 	}
 	for _, database := range b.Values.Postgres.Databases {
 		if !b.Has(backupapi.DatabasePart(string(database))) {

@@ -104,7 +104,7 @@ func (p *planner) planRestore(ctx context.Context) {
 	move(backupapi.RedisPart, p.Restore.Values.Redis.Server, p.Values.Redis.Server, p.moveKeys)
 	p.checkSavedApps()
 	for _, c := range p.Restore.unsaved() {
-		if categoryOf(c) == "state" {
+		if mapping.CategoryOf(c) == "state" {
 			p.Target.KeepsJobs = union(p.Target.KeepsJobs, p.appsOf(c))
 		}
 	}
@@ -137,7 +137,7 @@ func componentsAmong(objects []*unstructured.Unstructured) map[string]*resource.
 }
 
 func isSameType(a, b *resource.Component) bool {
-	return categoryOf(a) == categoryOf(b) && cmp.Or(a.Spec.Version, "v1") == cmp.Or(b.Spec.Version, "v1")
+	return mapping.CategoryOf(a) == mapping.CategoryOf(b) && cmp.Or(a.Spec.Version, "v1") == cmp.Or(b.Spec.Version, "v1")
 }
 
 // appsOf returns those of the saved release that load a component.
@@ -169,7 +169,7 @@ var plainTable = regexp.MustCompile(`^[a-z_][a-z0-9_]*$`)
 // tablesOf returns the table of a state store, or what the tables of another component begin with. It is "" if the app
 // names them.
 func tablesOf(c *resource.Component) string {
-	category := categoryOf(c)
+	category := mapping.CategoryOf(c)
 	switch {
 	case category == "state" && c.Spec.Version == "v2":
 		return c.Literal("tablePrefix") + "state"
@@ -182,7 +182,7 @@ func tablesOf(c *resource.Component) string {
 }
 
 func (p *planner) moveTables(old, c *resource.Component) {
-	tables := backupapi.Tables{From: strings.ToLower(tablesOf(old)), To: strings.ToLower(tablesOf(c)), IsState: categoryOf(old) == "state"}
+	tables := backupapi.Tables{From: strings.ToLower(tablesOf(old)), To: strings.ToLower(tablesOf(c)), IsState: mapping.CategoryOf(old) == "state"}
 	staysAsItIs := tables.From == tables.To && !p.Target.SharesPostgres && p.Restore.Namespace == p.Namespace
 	switch {
 	case tables.From == "", staysAsItIs:
@@ -197,7 +197,7 @@ func (p *planner) moveKeys(old, c *resource.Component) {
 	fromDB, _ := strconv.Atoi(old.Literal("redisDB")) // The default is 0.
 	toDB, _ := strconv.Atoi(c.Literal("redisDB"))
 	from, to := p.Restore.Namespace, p.Namespace
-	switch categoryOf(old) {
+	switch mapping.CategoryOf(old) {
 	case "pubsub":
 		broker := backupapi.Broker{FromDB: fromDB, ToDB: toDB, From: topicPrefixOf(old, from), To: topicPrefixOf(c, to), Consumers: map[string]string{}}
 		for _, appID := range p.appsOf(old) {
