@@ -251,6 +251,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	$(SETTINGS) $(TEST) -run '^$$' -bench VectorMemory -benchtime 30x ./test/bench
 	@.ci/deps cluster docker
 	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '^$$' -bench Deploy -benchtime 3x -timeout 1h
+	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '^$$' -bench Status -benchtime 21x -timeout 30m
 	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 24s)
 
 SOAK_TIME ?= 30m

@@ -91,3 +91,25 @@ func (p *project) timeCheck(b *testing.B) (took time.Duration, peak int64) {
 	require.NoError(b, cmd.Wait(), screen.text())
 	return took, peak
 }
+
+// BenchmarkStatus compares "dapr status -e" with the commands that it replaces. It needs a cluster without Dapr.
+func BenchmarkStatus(b *testing.B) {
+	c, e := startedCluster(b).withEngine(b)
+	c.loadServers(b)
+	registry := c.startRegistry(b, e, "").Host + "/team"
+	p := c.newProject(b, e, "shop", "python")
+	defer c.removeProjects(b, "shop")
+	c.dapr(b, p.args("-e", "production", "--namespace", p.name, "--image-registry", registry, "--yes")...)
+	c.home = p.path(".")
+
+	compare(b, "environment", "helm-and-kubectl", "status", func(b *testing.B) time.Duration {
+		begin := time.Now()
+		p.helm(b, "status", p.name)
+		c.kubectl(b, "get", "pods", "-n", p.name)
+		return time.Since(begin)
+	}, func(b *testing.B) time.Duration {
+		begin := time.Now()
+		c.dapr(b, "status", "-e", "production")
+		return time.Since(begin)
+	})
+}

@@ -47,7 +47,7 @@ func TestYear(t *testing.T) {
 	c.startIngress(t)
 	s := &yearStory{cluster: c, files: c.newProject(t, e, "store", "python"), registry: c.startRegistry(t, e, "").Host + "/team"}
 	s.home = s.files.path(".")
-	defer c.removeProjects(t, "store", stagingSpace, productionSpace)
+	defer c.removeProjects(t, "store", stagingSpace, productionSpace, managedSpace)
 	s.grow(t)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -68,6 +68,8 @@ func TestYear(t *testing.T) {
 		{name: "an alert fires when the database is down", do: s.outage, optional: true},
 		{name: "the namespace is deleted, and one command restores it", do: s.restore},
 		{name: "each saved order is charged once, and has its row", do: s.count},
+		{name: "a server with a wrong image is taken back", do: s.wrongServers},
+		{name: "the project moves to managed servers, despite a wrong password and a kill", do: s.moveToManagedServers},
 	})
 }
 

@@ -374,3 +374,19 @@ func TestAFailedRestoreLeavesADatabaseAsItWas(t *testing.T) {
 	require.NoError(t, c.Restore(t.Context(), saved, backupapi.Target{KeepsJobs: []string{"orders"}}))
 	require.Len(t, c.jobs(), 2)
 }
+
+func TestLoginsAreTriedWithTheRightsOfARestore(t *testing.T) {
+	c := newCluster(t, "shop")
+	own := backupapi.Target{SharesPostgres: true, SharesRedis: true}
+	require.NoError(t, c.TryLogins(t.Context(), own))
+	assert.Empty(t, c.texts(c.state, "SELECT tablename::text FROM pg_tables WHERE schemaname = 'public'"))
+
+	c.Postgres = strings.Replace(c.Postgres, "dapr@", "nobody@", 1)
+	c.exec(c.sales, "REVOKE CREATE ON SCHEMA public FROM pg_database_owner")
+	require.NoError(t, c.redis.ConfigSet(t.Context(), "requirepass", "other").Err())
+	err := c.TryLogins(t.Context(), own)
+	assert.ErrorContains(t, err, `role "nobody" does not exist`)
+	assert.ErrorContains(t, err, "permission denied for schema public")
+	assert.ErrorContains(t, err, "the server for the events: NOAUTH")
+	assert.NoError(t, c.TryLogins(t.Context(), backupapi.Target{}), "the bundled servers may not exist yet")
+}

@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 )
 
-const projectAbout = `Usage: controlplane backup install DIRECTORY | save [NAME] | wait | list | print NAME | restore TARGET
+const projectAbout = `Usage: controlplane backup install DIRECTORY | save [NAME] | login TARGET | wait | list | print NAME | restore TARGET
 
 Saves and restores a project. The chart of "dapr deploy" runs this role, and "dapr backup" and "dapr restore" call it.`
 
@@ -73,6 +73,8 @@ func (a *agent) run(ctx context.Context, args []string) error {
 	switch command {
 	case backupapi.Install:
 		return install(argument)
+	case backupapi.Login:
+		return a.login(ctx, argument)
 	case backupapi.Save:
 		do = a.save
 		keep = a.sidecar.keep
@@ -122,13 +124,10 @@ func install(dir string) error {
 	}, 0o755)
 }
 
-func (a *agent) project() (*Project, error) {
-	values, err := os.ReadFile(a.env.Get("BACKUP_VALUES"))
-	if err != nil {
-		return nil, fmt.Errorf("read the values of the release: %w", err)
-	}
+// project returns one without its Values.
+func (a *agent) project() *Project {
 	p := &Project{
-		Name: a.env.Get("BACKUP_PROJECT"), Namespace: a.env.Get("NAMESPACE"), Values: values, Postgres: a.env.Get("BACKUP_POSTGRES"),
+		Name: a.env.Get("BACKUP_PROJECT"), Namespace: a.env.Get("NAMESPACE"), Postgres: a.env.Get("BACKUP_POSTGRES"),
 		Apps: strings.Fields(a.env.Get("BACKUP_APPS")), Scheduler: a.sidecar.callScheduler,
 		Report: func(format string, args ...any) { fmt.Fprintf(a.out, format+"\n", args...) },
 	}
@@ -142,7 +141,7 @@ func (a *agent) project() (*Project, error) {
 	if p.Redis != nil && a.env.Get("BACKUP_REDIS_TLS") == "true" {
 		p.Redis.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
-	return p, nil
+	return p
 }
 
 func (a *agent) save(ctx context.Context, name string) error {
@@ -150,10 +149,12 @@ func (a *agent) save(ctx context.Context, name string) error {
 	if _, isBackup := backupapi.ParseName(name); !isBackup {
 		return service.Usagef("%q is not the name of a backup", name)
 	}
-	p, err := a.project()
+	values, err := os.ReadFile(a.env.Get("BACKUP_VALUES"))
 	if err != nil {
-		return err
+		return fmt.Errorf("read the values of the release: %w", err)
 	}
+	p := a.project()
+	p.Values = values
 	err = a.shelf.add(ctx, name, func(w io.Writer) error {
 		_, err := p.Save(ctx, w, time.Now())
 		return err
@@ -200,13 +201,24 @@ func (a *agent) print(ctx context.Context, name string) error {
 	return err
 }
 
+func parseTarget(argument string) (target backupapi.Target, err error) {
+	if err := json.Unmarshal([]byte(argument), &target); err != nil {
+		return target, service.Usagef("the target: %v", err)
+	}
+	return target, nil
+}
+
+func (a *agent) login(ctx context.Context, argument string) error {
+	target, err := parseTarget(argument)
+	if err != nil {
+		return err
+	}
+	return a.project().TryLogins(ctx, target)
+}
+
 // restore changes nothing before it has all of the backup, and has checked it.
 func (a *agent) restore(ctx context.Context, argument string) error {
-	var target backupapi.Target
-	if err := json.Unmarshal([]byte(argument), &target); err != nil {
-		return service.Usagef("the target: %v", err)
-	}
-	p, err := a.project()
+	target, err := parseTarget(argument)
 	if err != nil {
 		return err
 	}
@@ -224,6 +236,7 @@ func (a *agent) restore(ctx context.Context, argument string) error {
 	if err != nil {
 		return fmt.Errorf("the backup that has arrived: %w", err)
 	}
+	p := a.project()
 	if err := p.Restore(ctx, f, target); err != nil {
 		return err
 	}

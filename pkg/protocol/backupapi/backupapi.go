@@ -13,6 +13,8 @@ const (
 	Install = "install"
 	// Save makes a backup. It takes the backup's name, without which it makes a Nightly one.
 	Save = "save"
+	// Login takes a Target in JSON, and tries the logins to the user's own servers. It needs no sidecar.
+	Login = "login"
 	// Wait keeps the pod running for the commands below, which the CLI executes in it.
 	Wait = "wait"
 	// List prints a JSON list of Stored, with the newest first.

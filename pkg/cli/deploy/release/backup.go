@@ -111,7 +111,7 @@ func (d *Deployment) backUpBeforeMigrations(ctx context.Context, current *helm.R
 	case err != nil && d.AllowNoBackup && ctx.Err() == nil:
 		d.UI.Warning("As --allow-no-backup allows, the migrations run although %v", err)
 	case err != nil:
-		return fmt.Errorf("%w\nThe migrations need that backup. To run them without one, add --allow-no-backup. %s", err, d.withoutMigrations())
+		return fmt.Errorf("%w\nThe migrations need that backup. To run them without one, add --allow-no-backup", err)
 	default:
 		d.UI.Info(`To undo the migrations, and all later changes of the data, give "dapr restore" the flag --backup %s`, name)
 	}

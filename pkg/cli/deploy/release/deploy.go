@@ -178,6 +178,9 @@ func (d *Deployment) deploy(ctx context.Context, l *lock) (changed bool, err err
 	if err := d.makeWay(ctx, l); err != nil {
 		return false, errors.Join(err, d.undoUpload(ctx))
 	}
+	if err := d.tryOwnServers(ctx); err != nil {
+		return false, err
+	}
 	if err := d.migrate(ctx, current); err != nil {
 		return false, printable.KeepLines(errors.Join(fmt.Errorf("%w, because %w", errDeclined, err), d.undoUpload(ctx)))
 	}

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -89,9 +90,22 @@ func (d *Deployment) migrate(ctx context.Context, current *helm.Release) error {
 	if len(pending) == 0 {
 		return d.deleteMigrations(ctx, d.isOutdated)
 	}
-	if err := d.backUpBeforeMigrations(ctx, current); err != nil {
-		return err
+	// The backup precedes a change of the server, unless the server is down, which that change may repair.
+	backUp := sync.OnceValue(func() error { return d.backUpBeforeMigrations(ctx, current) })
+	if !d.isPostgresDown(ctx) {
+		if err := backUp(); err != nil {
+			return err
+		}
 	}
+	return d.withNextPostgres(ctx, func() error {
+		if err := backUp(); err != nil {
+			return err
+		}
+		return d.runMigrations(ctx, pending)
+	})
+}
+
+func (d *Deployment) runMigrations(ctx context.Context, pending []batchv1.Job) error {
 	if err := d.deleteMigrations(ctx, d.isOutdated); err != nil {
 		return err
 	}
@@ -200,20 +214,10 @@ func (d *Deployment) awaitMigration(ctx context.Context, job *batchv1.Job) error
 		case state.failure != "":
 			return d.failMigration(ctx, job, state, "has failed: "+state.failure)
 		case time.Now().After(deadline):
-			return d.failMigration(ctx, job, state, fmt.Sprintf("has not completed within %s%s. To give it longer, raise --timeout. %s",
-				d.Timeout, state.delay, d.withoutMigrations()))
+			return d.failMigration(ctx, job, state, fmt.Sprintf("has not completed within %s%s. To give it longer, raise --timeout", d.Timeout, state.delay))
 		}
 		backoff.Sleep(ctx, jobPollInterval)
 	}
-}
-
-// withoutMigrations says how to deploy a change that the migrations need, because they run before the rollout.
-func (d *Deployment) withoutMigrations() string {
-	text := "To repair or change PostgreSQL first, deploy the code that runs now with that change, and with"
-	for i := range d.plan.Migrations {
-		text += " --set apps." + d.plan.Migrations[i].Name + ".replicas=0"
-	}
-	return text
 }
 
 // jobState is what the cluster says about a migration or a backup.

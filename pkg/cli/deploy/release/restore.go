@@ -200,7 +200,8 @@ func (w *stepWriter) Write(text []byte) (int, error) {
 			return len(text), nil
 		}
 		w.unread = rest
-		switch warning, isWarning := strings.CutPrefix(string(line), backupapi.WarningPrefix); {
+		warning, isWarning := strings.CutPrefix(string(line), backupapi.WarningPrefix)
+		switch {
 		case isWarning:
 			w.ui.Warning("%s", warning)
 		case string(line) == backupapi.Restored:

@@ -180,11 +180,9 @@ func TestTheMigrationsNeedTheirBackup(t *testing.T) {
 
 	c.exitCode = 1
 	d := c.command()
-	d.plan = &plan.Plan{Migrations: []batchv1.Job{*failed}}
 	err := d.backUpBeforeMigrations(t.Context(), current)
 	require.ErrorContains(t, err, "fake logs")
 	require.ErrorContains(t, err, "--allow-no-backup")
-	require.ErrorContains(t, err, "--set apps.migrate.replicas=0")
 	d.AllowNoBackup = true
 	require.NoError(t, d.backUpBeforeMigrations(t.Context(), current))
 

@@ -74,7 +74,7 @@ func (d *Deployment) finish(ctx context.Context, l *lock, revision int, failure 
 	var doubt error
 	if failure == nil {
 		failure = d.step("Waiting for the pods of "+d.Name, func() (err error) {
-			if err = d.waitForPods(ctx); err == nil {
+			if err = d.waitForPods(ctx, projectchart.Selector(d.Name)); err == nil {
 				err, doubt = d.verify(ctx)
 			}
 			return err
@@ -155,18 +155,19 @@ func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 
 // await waits until the release's own pods are ready. That is one step, because all start at once and any can fail first.
 func (d *Deployment) await(ctx context.Context) error {
-	return d.step("Waiting for the pods of "+d.Name, func() error { return d.waitForPods(ctx) })
+	return d.step("Waiting for the pods of "+d.Name, func() error { return d.waitForPods(ctx, projectchart.Selector(d.Name)) })
 }
 
-// waitForPods returns as soon as one of the newest pods has failed.
-func (d *Deployment) waitForPods(ctx context.Context) error {
+// waitForPods waits for the workloads with the given labels. It returns as soon as one of their newest pods has failed.
+func (d *Deployment) waitForPods(ctx context.Context, selector string) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer fail(nil)
 	watching.Go(func() {
 		for backoff.Sleep(ctx, failurePollInterval) {
-			if err := d.findFailure(ctx); err != nil {
+			d.replaceStuckServers(ctx)
+			if err := d.findFailure(ctx, selector); err != nil {
 				fail(err)
 			}
 		}
@@ -174,7 +175,7 @@ func (d *Deployment) waitForPods(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	waited := false
-	err := d.Cluster.WaitReady(limited, d.Namespace, projectchart.Selector(d.Name), kubernetes.Progress{
+	err := d.Cluster.WaitReady(limited, d.Namespace, selector, kubernetes.Progress{
 		Begin: func(kubernetes.Workload) func(error) {
 			waited = true
 			return func(error) {}
@@ -195,8 +196,8 @@ func (d *Deployment) waitForPods(ctx context.Context) error {
 }
 
 // findFailure returns why one of the newest pods will not become ready. What it cannot read, it leaves to the timeout.
-func (d *Deployment) findFailure(ctx context.Context) error {
-	for _, pod := range d.newestPods(ctx) {
+func (d *Deployment) findFailure(ctx context.Context, selector string) error {
+	for _, pod := range d.newestPods(ctx, selector) {
 		if err := d.findExposure(ctx, &pod); err != nil {
 			return err
 		}
@@ -228,8 +229,8 @@ func sidecarMayRecover(pod *corev1.Pod, problem kubernetes.Problem) bool {
 
 // newestPods returns the pods of the apps' newest templates, and those of the servers. An older pod may be the very
 // reason for this deployment.
-func (d *Deployment) newestPods(ctx context.Context) []corev1.Pod {
-	selector := metav1.ListOptions{LabelSelector: projectchart.Selector(d.Name)}
+func (d *Deployment) newestPods(ctx context.Context, labels string) []corev1.Pod {
+	selector := metav1.ListOptions{LabelSelector: labels}
 	apps, appsErr := d.runningApps(ctx)
 	sets, setsErr := d.Cluster.Clientset.AppsV1().ReplicaSets(d.Namespace).List(ctx, selector)
 	servers, serversErr := d.Cluster.Clientset.AppsV1().StatefulSets(d.Namespace).List(ctx, selector)

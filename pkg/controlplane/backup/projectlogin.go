@@ -1,0 +1,43 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
+)
+
+// loginTimeout is the time in which a server must accept a login.
+const loginTimeout = 30 * time.Second
+
+// TryLogins checks that the user's own servers would accept a restore. It changes nothing.
+func (p *Project) TryLogins(ctx context.Context, target backupapi.Target) error {
+	var errs []error
+	try := func(title string, login func(context.Context) error) {
+		ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, fmt.Errorf("no response within %s", loginTimeout))
+		defer cancel()
+		if err := login(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("the server for %s: %w", title, errors.Join(context.Cause(ctx), err)))
+		}
+	}
+	for _, d := range p.dumped() {
+		if target.SharesPostgres {
+			try(d.title, d.tryLogin)
+		}
+	}
+	if target.SharesRedis && p.Redis != nil {
+		server := newRedisServer(p.Redis)
+		defer server.close()
+		try("the events", func(ctx context.Context) error { return server.db(0).Ping(ctx).Err() })
+	}
+	return errors.Join(errs...)
+}
+
+// tryLogin also creates a table, and takes that back. Since PostgreSQL 15, only a database's owner may do so by default.
+func (d *postgresDatabase) tryLogin(ctx context.Context) error {
+	const statements = "BEGIN; CREATE TABLE public.dapr_login_check (); ROLLBACK"
+	return runProgram(ctx, nil, io.Discard, "psql", "--no-psqlrc", "--no-password", "--command="+statements, "--dbname="+d.connection)
+}
