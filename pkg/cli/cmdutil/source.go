@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
@@ -18,7 +19,7 @@ import (
 var ErrNotInstalled = errors.New(`the runtime is not installed on this machine: run "dapr init"`)
 
 // Source returns a namespace of the Target, through which a command reaches sidecars and the scheduler. It sends no
-// request. Calls of the sidecars carry the API token from the environment.
+// request. Calls of the sidecars carry the API token in DAPR_API_TOKEN or, with -e, that of each pod.
 func (f *Factory) Source(namespace string) (source.Source, error) {
 	if err := CheckNamespace(namespace); err != nil {
 		return source.Source{}, err
@@ -41,6 +42,7 @@ func (f *Factory) ClusterSource(cluster *kubernetes.Client, namespace string) so
 	s := source.Source{Cluster: cluster, Namespace: namespace, Token: f.Env.Get("DAPR_API_TOKEN")}
 	s.Flags = source.CommandArguments("", nil, "--kubeconfig", f.Kubeconfig, "--context", f.KubeContext)
 	if e := f.Environment; e != nil {
+		s.PodTokens = new(sidecars.PodTokens)
 		s.Environment = source.Environment{Flags: append([]string{"-e", e.Name}, s.Flags...), Namespace: e.Namespace}
 		// Commands for another namespace, and those of kubectl, need the context that the environment has chosen.
 		s.Flags = source.CommandArguments("", nil, "--kubeconfig", f.Kubeconfig, "--context", cluster.ContextName())

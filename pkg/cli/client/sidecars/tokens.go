@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
@@ -17,10 +19,15 @@ func (p *PodTokens) read(ctx context.Context, s Sidecar) (string, error) {
 		namespace string
 		variable  kubernetes.ContainerVariable
 	}
-	read, _ := p.reads.LoadOrStore(source{s.Namespace, s.Pod.APIToken()}, sync.OnceValues(func() (string, error) {
+	key := source{s.Namespace, s.Pod.APIToken()}
+	read, _ := p.reads.LoadOrStore(key, sync.OnceValues(func() (string, error) {
 		return s.Pod.APIToken().Read(ctx, s.finder.Cluster.Clientset.CoreV1().Secrets(s.Namespace))
 	}))
-	return read.(func() (string, error))()
+	token, err := read.(func() (string, error))()
+	if err != nil && !apierrors.IsForbidden(err) { // A dashboard runs for hours, and must try again.
+		p.reads.Delete(key)
+	}
+	return token, err
 }
 
 // token returns the API token for c, which is a client of the sidecar.

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
+	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
 )
 
@@ -20,13 +21,16 @@ const maxKeyBytes = 253
 
 // secretPlace has the flags that say where a secret belongs.
 type secretPlace struct {
-	store, appID string
-	usedBy       []string
+	store, appID, secret string
+	usedBy               []string
 }
 
 // changeOf returns the deletion of a key at that place in a project.
 func (p secretPlace) changeOf(key string, facts plan.Facts) (plan.SecretChange, error) {
-	change := plan.SecretChange{Key: key, AppID: p.appID, UsedBy: p.usedBy}
+	change := plan.SecretChange{Key: key, AppID: p.appID, SecretName: p.secret, UsedBy: p.usedBy}
+	if p.secret != "" {
+		return change, p.checkSecret(key, facts.Project.Name)
+	}
 	apps := slices.Sorted(maps.Keys(facts.Project.Values.Apps))
 	named := p.usedBy
 	if p.appID != "" {
@@ -51,6 +55,22 @@ func (p secretPlace) changeOf(key string, facts plan.Facts) (plan.SecretChange, 
 		return change, cmdutil.FlagErrorf("the key %q has an empty level: %q joins the names of nested secrets", key, change.Store.Separator)
 	}
 	return change, nil
+}
+
+func (p secretPlace) checkSecret(key, project string) error {
+	isOwn := p.secret == projectchart.PasswordsSecret(project) || p.secret == projectchart.FilesSecret(project) ||
+		strings.HasPrefix(p.secret, projectchart.EnvSecret(project, ""))
+	switch {
+	case p.store != "" || p.appID != "" || len(p.usedBy) > 0:
+		return cmdutil.FlagErrorf("the key of a Secret belongs to no store and no app: with --secret, leave out --store, --app-id and --used-by")
+	case len(validation.IsDNS1123Subdomain(p.secret)) > 0:
+		return cmdutil.FlagErrorf("%q cannot be the name of a Secret: use lowercase letters, digits and hyphens", p.secret)
+	case isOwn:
+		return cmdutil.FlagErrorf("the deployment manages the Secret %s: choose another name", p.secret)
+	case len(validation.IsConfigMapKey(key)) > 0:
+		return cmdutil.FlagErrorf("%q cannot be a key of a Secret: use letters, digits, hyphens, underscores and dots", key)
+	}
+	return nil
 }
 
 func (p secretPlace) checkVariable(name string) error {
@@ -87,6 +107,9 @@ func (p secretPlace) chooseStore(stores []mapping.SecretStore) (mapping.SecretSt
 // warnOfPlace says if a new value may not reach the app that it is meant for.
 func (opts *secretsOptions) warnOfPlace(change plan.SecretChange, facts plan.Facts) {
 	project := facts.Project
+	if change.SecretName != "" {
+		return
+	}
 	if change.AppID != "" {
 		_, isInRunFile := project.Values.App(change.AppID).Env[change.Key]
 		_, isInValues := facts.Overrides.Given.App(change.AppID).Env[change.Key]

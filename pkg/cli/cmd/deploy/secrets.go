@@ -17,7 +17,7 @@ type secretsOptions struct {
 	options
 	secretPlace
 
-	file                  string
+	file, newFile         string
 	allowEmpty, noRestart bool
 }
 
@@ -31,8 +31,8 @@ func NewCmdSecrets(f *cmdutil.Factory) *cobra.Command {
 		Use:   "secrets",
 		Short: "Set, list and delete the secrets of an environment",
 		Long: `An environment keeps its secrets in its cluster, and never gets those of this machine. A secret
-is a key of a store of the type secretstores.local.file, or a variable of an app's envFile.
-No command prints a value.`,
+is a key of a store of the type secretstores.local.file, a variable of an app's envFile, or a
+key of a Secret that the environment's values name. No command prints a value.`,
 		Example: `  dapr secrets set -e production stripe
   dapr secrets list -e production`,
 		Args: cmdutil.NoSuchCommand,
@@ -59,7 +59,13 @@ successful deployment, it only stores the value. With --context, it creates the 
   dapr secrets set -e production stripe --used-by billing --from-file stripe.txt
 
   # Set a variable of an app, as its envFile does on this machine
-  dapr secrets set -e production SMTP_PASSWORD --app-id mailer`,
+  dapr secrets set -e production SMTP_PASSWORD --app-id mailer
+
+  # Set the login to your own PostgreSQL, for the value postgres.connectionSecret: database
+  dapr secrets set -e production connectionString --secret database
+
+  # Create an encryption key, and keep a copy in a file
+  dapr secrets set -e production state-key --generate ~/shop-state.key`,
 		Args: onlyKey,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.change(withoutLibraryLog(cmd), args[0], true)
@@ -69,9 +75,10 @@ successful deployment, it only stores the value. With --context, it creates the 
 	cmdutil.NewClusterFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&opts.file, "from-file", "", "File with the value (default: a prompt, or standard input if that is no terminal)")
+	flags.StringVar(&opts.newFile, "generate", "", "Use a random value of 64 hexadecimal digits, and save it in this new file")
 	flags.BoolVar(&opts.allowEmpty, "allow-empty", false, "Accept an empty value")
 	flags.StringSliceVar(&opts.usedBy, "used-by", nil, "Apps that restart for this secret of a store, now and later (default: all that can read it)")
-	for _, name := range []string{"from-file", "allow-empty", "used-by"} {
+	for _, name := range []string{"from-file", "generate", "allow-empty", "used-by"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	return cmd
@@ -118,8 +125,9 @@ func (opts *secretsOptions) defineChange(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&opts.store, "store", "", "Secret store that has the key (default: the project's only one)")
 	flags.StringVarP(&opts.appID, "app-id", "a", "", "App whose variable the key is, in place of a store")
+	flags.StringVar(&opts.secret, "secret", "", "Kubernetes Secret that has the key, in place of a store")
 	flags.BoolVar(&opts.noRestart, "no-restart", false, "Only change the secret, and leave the restart to the next deployment")
-	for _, name := range []string{"store", "app-id", "no-restart"} {
+	for _, name := range []string{"store", "app-id", "secret", "no-restart"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	cmdutil.TypedOutputFlag(cmd, &opts.output, "json", "yaml")
@@ -198,6 +206,8 @@ func (opts *secretsOptions) change(ctx context.Context, key string, hasValue boo
 		return opts.Done(opts.output, outcome, "%s %s in %s, and restarted %s", done, change, name, strings.Join(outcome.Restarted, ", "))
 	case !outcome.Changed:
 		return opts.Done(opts.output, outcome, "%s has this value of %s already", name, change)
+	case outcome.AwaitsDeployment && change.SecretName != "":
+		return opts.Done(opts.output, outcome, "%s %s in %s. A pod that uses it gets that change at its next start", done, change, name)
 	case outcome.AwaitsDeployment:
 		return opts.Done(opts.output, outcome, "%s %s in %s. The next deployment starts the apps with that change", done, change, name)
 	}

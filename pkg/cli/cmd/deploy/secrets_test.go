@@ -44,6 +44,20 @@ func TestTheValueOfASecret(t *testing.T) {
 	}
 }
 
+func TestAGeneratedValueIsSavedAndNeverReplaced(t *testing.T) {
+	opts := newSecretsOptions(&cmdutil.Factory{})
+	opts.newFile = filepath.Join(t.TempDir(), "state.key")
+	value, err := opts.readValue(t.Context(), "")
+	require.NoError(t, err)
+	assert.Regexp(t, `^[0-9a-f]{64}$`, value)
+
+	_, err = opts.readValue(t.Context(), "")
+	require.ErrorContains(t, err, "give --from-file")
+	saved, err := os.ReadFile(opts.newFile)
+	require.NoError(t, err)
+	assert.Equal(t, value+"\n", string(saved))
+}
+
 func TestAValueInAnArgumentIsNotRepeated(t *testing.T) {
 	for _, args := range [][]string{{"stripe", "hunter2"}, {"stripe=hunter2"}} {
 		err := onlyKey(&cobra.Command{}, args)
@@ -73,6 +87,12 @@ func TestThePlaceOfASecret(t *testing.T) {
 		{"a", "key", secretPlace{usedBy: []string{"order"}}, `no app "order"`},
 		{"a", "key", secretPlace{appID: "orders", store: "a"}, "give --used-by"},
 		{"a", "key", secretPlace{appID: "orders", usedBy: []string{"orders"}}, "leave out --used-by"},
+		{"", "connectionString", secretPlace{secret: "database"}, "the key connectionString of the Secret database"},
+		{"a", "key", secretPlace{secret: "database", appID: "orders"}, "with --secret, leave out"},
+		{"a", "key", secretPlace{secret: "Data base"}, "cannot be the name of a Secret"},
+		{"a", "db:password", secretPlace{secret: "database"}, "cannot be a key of a Secret"},
+		{"a", "postgres", secretPlace{secret: "shop-passwords"}, "the deployment manages"},
+		{"a", "KEY", secretPlace{secret: "shop-env-orders"}, "the deployment manages"},
 	} {
 		values := projectchart.Values{Apps: map[string]projectchart.App{"orders": {}}}
 		for name := range strings.FieldsSeq(c.stores) {
@@ -80,7 +100,7 @@ func TestThePlaceOfASecret(t *testing.T) {
 				"kind": "Component", "metadata": projectchart.Object{"name": name}, "spec": projectchart.Object{"type": "secretstores.local.file"},
 			})
 		}
-		change, err := c.place.changeOf(c.key, plan.Facts{Project: &mapping.Project{Values: values}})
+		change, err := c.place.changeOf(c.key, plan.Facts{Project: &mapping.Project{Name: "shop", Values: values}})
 		if err != nil {
 			assert.ErrorContains(t, err, c.want)
 		} else {

@@ -2,13 +2,17 @@ package deploy
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
 	"golang.org/x/term"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
@@ -18,10 +22,16 @@ const (
 	maxSecretBytes = 64 << 10
 	// maxTypedBytes limits a value at the prompt. The terminal of Linux cuts a longer line without a sign.
 	maxTypedBytes = 4094
+	// generatedBytes is the size of a key for AES-256.
+	generatedBytes = 32
 )
 
-// readValue returns the value of a secret from the file, the prompt or standard input. Its errors have no part of it.
+// readValue returns the value of a secret from the file, the prompt or standard input, or a new one. Its errors have no
+// part of it.
 func (opts *secretsOptions) readValue(ctx context.Context, prompt string) (string, error) {
+	if opts.newFile != "" {
+		return opts.generateValue()
+	}
 	streams := opts.IOStreams
 	terminal, isFile := streams.In.(*os.File)
 	var text []byte
@@ -46,6 +56,28 @@ func (opts *secretsOptions) readValue(ctx context.Context, prompt string) (strin
 		return "", fmt.Errorf("read the value: %w", err)
 	}
 	return secretIn(string(text), opts.allowEmpty)
+}
+
+// generateValue saves a random value before the cluster gets it, because data that it encrypts is lost without a copy.
+func (opts *secretsOptions) generateValue() (string, error) {
+	if opts.file != "" {
+		return "", cmdutil.FlagErrorf("--generate and --from-file are both given: leave out one")
+	}
+	file, err := os.OpenFile(opts.newFile, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return "", fmt.Errorf("%s exists already, and may have the only copy of a key: to set that value, give --from-file in place of --generate", opts.newFile)
+	}
+	if err != nil {
+		return "", fmt.Errorf("save the new value: %w", err)
+	}
+	key := make([]byte, generatedBytes)
+	_, _ = rand.Read(key) // It never fails.
+	value := hex.EncodeToString(key)
+	_, err = fmt.Fprintln(file, value)
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return "", fmt.Errorf("save the new value: %w", err)
+	}
+	return value, nil
 }
 
 var errSecretTooLarge = fmt.Errorf("the value has more than %d KiB: keep such data in a store for files, and only its key in a secret", maxSecretBytes>>10)

@@ -21,34 +21,43 @@ var ErrNoSecret = errors.New("there is no such secret")
 
 // SecretChange sets or deletes one secret.
 type SecretChange struct {
-	// Key is the name of a variable of the app AppID. If AppID is "", it is that of a value in Store.
-	Key, AppID string
-	Store      mapping.SecretStore
+	// Key is the name of a variable of the app AppID, or a key of the Secret with the name SecretName. If both are "", it
+	// is that of a value in Store.
+	Key, AppID, SecretName string
+	Store                  mapping.SecretStore
 	// Value is nil for a deletion.
 	Value *string
 	// UsedBy has the apps that restart for this value of a store from now on. If it is empty, they stay the same.
 	UsedBy []string
 }
 
+func (c SecretChange) isInStore() bool { return c.AppID == "" && c.SecretName == "" }
+
 // String names the secret in messages.
 func (c SecretChange) String() string {
-	if c.AppID != "" {
+	switch {
+	case c.AppID != "":
 		return fmt.Sprintf("the variable %s of the app %s", c.Key, c.AppID)
+	case c.SecretName != "":
+		return fmt.Sprintf("the key %s of the Secret %s", c.Key, c.SecretName)
 	}
 	return fmt.Sprintf("the secret %s of the store %s", c.Key, c.Store.Name)
 }
 
-// Secret returns the name of the project's Secret that changes.
+// Secret returns the name of the Secret that changes.
 func (c SecretChange) Secret(project string) string {
-	if c.AppID != "" {
+	switch {
+	case c.AppID != "":
 		return projectchart.EnvSecret(project, c.AppID)
+	case c.SecretName != "":
+		return c.SecretName
 	}
 	return projectchart.FilesSecret(project)
 }
 
 // Former returns the value that the data of that Secret has.
 func (c SecretChange) Former(stored map[string][]byte) (value string, exists bool) {
-	if c.AppID != "" {
+	if !c.isInStore() {
 		content, exists := stored[c.Key]
 		return string(content), exists
 	}
@@ -63,7 +72,7 @@ func (c SecretChange) Apply(stored map[string][]byte) (map[string][]byte, error)
 	maps.Copy(data, stored)
 	_, exists := c.Former(stored)
 	switch {
-	case c.AppID == "":
+	case c.isInStore():
 		if err := c.changeStore(data); err != nil {
 			return nil, err
 		}

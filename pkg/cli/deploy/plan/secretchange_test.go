@@ -133,3 +133,12 @@ func TestStoredValuesRenderWhatTheWorkingTreeWould(t *testing.T) {
 	require.Equal(t, want.Manifest, got.Manifest)
 	require.Equal(t, want.Tree, got.Tree)
 }
+
+func TestAChangedLoginRestartsTheApps(t *testing.T) {
+	facts := version{set: "postgres.connectionSecret=database"}.facts(t)
+	revisionWith := func(login string) string {
+		facts.Cluster.Secrets["database"] = plan.Secret{Data: map[string][]byte{"connectionString": []byte(login)}}
+		return mustPlan(t, withSecrets(facts, "p", `{}`)).Values.Apps["orders"].EnvRevision
+	}
+	assert.NotEqual(t, revisionWith("password=old"), revisionWith("password=new"))
+}

@@ -73,6 +73,11 @@ func (p *planner) checksumsFor(appID string, stores []mapping.SecretStore) map[s
 	for variable, value := range p.secretData(projectchart.EnvSecret(p.Project.Name, appID)) {
 		sums["$"+variable] = checksum(string(value))
 	}
+	for _, name := range p.Values.LoginSecrets() {
+		for key, value := range p.secretData(name) {
+			sums["@"+name+"/"+key] = checksum(string(value))
+		}
+	}
 	files := p.secretData(projectchart.FilesSecret(p.Project.Name))
 	users := usersIn(files)
 	for _, store := range stores {

@@ -127,6 +127,14 @@ func TestAnAppAndItsSidecarShareAToken(t *testing.T) {
 	}
 }
 
+func TestAnAppGetsTheTokenThatItsSidecarRequires(t *testing.T) {
+	assert.Nil(t, variable(mustRender(t, shop(), "").pod(t, "worker"), "DAPR_API_TOKEN").ValueFrom)
+	pod := mustRender(t, shop(), "defaults: {annotations: {dapr.io/api-token-secret: mine}}").pod(t, "worker")
+	source := variable(pod, "DAPR_API_TOKEN").ValueFrom
+	require.NotNil(t, source)
+	assert.Equal(t, "mine", source.SecretKeyRef.Name)
+}
+
 func TestOtherNamespacesReachOnlyThePortsThatAreMeantForThem(t *testing.T) {
 	r := mustRender(t, shop(), "apps: {orders: {service: LoadBalancer, serviceAnnotations: {scheme: public}, annotations: {dapr.io/metrics-port: 9091}}}")
 	for id, want := range map[string][]int{"orders": {9091, 50002, 8080}, "worker": {9090, 50002}} {

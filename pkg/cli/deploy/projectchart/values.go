@@ -197,6 +197,11 @@ func (r Redis) Own() string { return r.Host }
 // IsBundled reports whether the release has the server.
 func (r Redis) IsBundled() bool { return len(r.Components) > 0 && r.Own() == "" }
 
+// LoginSecrets returns the names of the Secrets with the logins to the user's own servers.
+func (v Values) LoginSecrets() []string {
+	return slices.DeleteFunc([]string{v.Postgres.ConnectionSecret, v.Redis.PasswordSecret}, func(name string) bool { return name == "" })
+}
+
 // App returns a copy of an app's values, over those of Defaults. The app need not have an entry.
 func (v Values) App(id string) (app App) {
 	// Nothing can fail, because all fields have a JSON form.

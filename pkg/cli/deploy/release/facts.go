@@ -99,9 +99,7 @@ func (d *Deployment) readRelease(ctx context.Context, l *lock, current *helm.Rel
 
 func (d *Deployment) readSecrets(ctx context.Context) error {
 	names := []string{projectchart.PasswordsSecret(d.Name), projectchart.FilesSecret(d.Name)}
-	if own := d.Facts.Overrides.Given.Postgres.Own(); own != "" {
-		names = append(names, own)
-	}
+	names = append(names, d.Facts.Overrides.Given.LoginSecrets()...)
 	for appID := range d.Project.Values.Apps {
 		names = append(names, projectchart.EnvSecret(d.Name, appID))
 		if own := d.Facts.Overrides.Given.App(appID).EnvSecret; own != nil && *own != "" {

@@ -296,3 +296,17 @@ func TestATagIsPromotedWithTheDigestThatRuns(t *testing.T) {
 		assert.Equal(t, want, digestIn([]corev1.Pod{pod}, "nginx:1"), imageID)
 	}
 }
+
+func TestASecretThatTheReleaseDoesNotNameKeepsItsOtherKeys(t *testing.T) {
+	t.Parallel()
+	c := newFakeCluster(t)
+	c.deploy(pushImage(t, newRegistry(t), "a"), "a")
+	for _, key := range []string{"connectionString", "database-billing"} {
+		outcome, err := c.changeSecret(plan.SecretChange{Key: key, SecretName: "database", Value: new("url")})
+		require.NoError(t, err)
+		assert.True(t, outcome.AwaitsDeployment)
+	}
+	secret, err := c.objects.CoreV1().Secrets("shop").Get(t.Context(), "database", metav1.GetOptions{})
+	require.NoError(t, err)
+	assert.Equal(t, map[string][]byte{"connectionString": []byte("url"), "database-billing": []byte("url")}, secret.Data)
+}

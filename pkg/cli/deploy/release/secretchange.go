@@ -49,7 +49,7 @@ func (d *Deployment) SecretNames(ctx context.Context) ([]plan.SecretName, error)
 
 // ChangeSecret sets a secret, or deletes one after a question. It then deploys the values of the current revision again,
 // which restarts the apps that need the secret, and restores the former value if they fail. It only writes the Secret if
-// restart is false, or if no revision runs. It needs no Facts.
+// restart is false, if no revision runs, or if a named Secret has no login of that revision. It needs no Facts.
 func (d *Deployment) ChangeSecret(ctx context.Context, change plan.SecretChange, restart bool) (outcome SecretOutcome, err error) {
 	outcome.Restarted = []string{}
 	if _, err := d.Cluster.EnsureNamespace(ctx, d.Namespace); err != nil {
@@ -82,7 +82,9 @@ func (d *Deployment) ChangeSecret(ctx context.Context, change plan.SecretChange,
 				return err
 			}
 		}
-		if !restart || !runs {
+		// The plan of a restart reads no other named Secret, so it could not restore one.
+		isUnknown := change.SecretName != "" && !slices.Contains(current.values.LoginSecrets(), name)
+		if !restart || !runs || isUnknown {
 			outcome.AwaitsDeployment = true
 			return d.putOwnSecret(ctx, name, data)
 		}
@@ -116,7 +118,8 @@ func (d *Deployment) confirmDeletion(change plan.SecretChange, values projectcha
 	})
 	isRead := slices.Contains(values.Provenance.SidecarNeeds[change.AppID], change.Key) &&
 		values.Apps[change.AppID].SidecarSecrets[change.Key] == change.Secret(d.Name)
-	if isRequired || isRead {
+	isLogin := slices.Contains(values.LoginSecrets(), change.SecretName)
+	if isRequired || isRead || isLogin {
 		return fmt.Errorf("a deployed resource needs %s: first remove that setting, and deploy", change)
 	}
 	return d.confirm("Nothing keeps a copy of its value. Delete %s in the namespace %s?", change, d.Namespace)

@@ -10,7 +10,7 @@
 {{- toJson $pod }}
 {{- end }}
 
-{{/* The app's container, without probes. .env has variables below the user's, and .tokenSecret may be empty. */}}
+{{/* The app's container, without probes. .env has variables below the user's, and .tokenSecrets the Secret of each token by its variable. */}}
 {{- define "appContainer" -}}
 {{- $root := .root }}
 {{- $app := .app }}
@@ -34,8 +34,10 @@
   {{- with $app.database }}
   {{- include "databaseLogin" (dict "root" $root "database" . "variable" "DATABASE_URL") | fromJsonArray | toYaml | nindent 2 }}
   {{- end }}
-  {{- if and .tokenSecret (not (hasKey $app.env "APP_API_TOKEN")) }}
-  - {name: APP_API_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson .tokenSecret }}, key: token}}}
+  {{- range $variable, $secret := .tokenSecrets }}
+  {{- if and $secret (not (hasKey $app.env $variable)) }}
+  - {name: {{ $variable }}, valueFrom: {secretKeyRef: {name: {{ toJson $secret }}, key: token}}}
+  {{- end }}
   {{- end }}
   envFrom:
   - secretRef: {name: {{ printf "%s-env-%s" $root.Release.Name .id | toJson }}, optional: true}

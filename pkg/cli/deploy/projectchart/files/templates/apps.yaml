@@ -91,7 +91,8 @@ spec:
       {{- include "waitFor" (dict "root" $ "name" "redis" "server" $.Values.redis "test" (printf "timeout 2 redis-cli -h %s-redis ping" $.Release.Name)) | nindent 6 }}
       {{- end }}
       containers:
-      {{- include "appContainer" (dict "root" $ "id" $id "app" $app "env" $env "tokenSecret" (get $annotations "dapr.io/app-token-secret")) | nindent 6 }}
+      {{- $tokenSecrets := dict "APP_API_TOKEN" (get $annotations "dapr.io/app-token-secret") "DAPR_API_TOKEN" (get $annotations "dapr.io/api-token-secret") }}
+      {{- include "appContainer" (dict "root" $ "id" $id "app" $app "env" $env "tokenSecrets" $tokenSecrets) | nindent 6 }}
         {{- include "probes" $app | trim | nindent 8 }}
         {{- if and $app.drainSeconds (semverCompare ">=1.30.0-0" $.Capabilities.KubeVersion.Version) }}
         lifecycle: {preStop: {sleep: {seconds: {{ int $app.drainSeconds }}}}}

@@ -42,6 +42,6 @@ spec:
       {{- include "createDatabase" (dict "root" $ "database" $app.database) | nindent 6 }}
       {{- end }}
       containers:
-      {{- include "appContainer" (dict "root" $ "id" $id "app" $app "env" (dict "APP_ID" $id) "tokenSecret" "") | nindent 6 }}
+      {{- include "appContainer" (dict "root" $ "id" $id "app" $app "env" (dict "APP_ID" $id) "tokenSecrets" (dict)) | nindent 6 }}
 {{- end }}
 {{- end }}
