@@ -193,9 +193,12 @@ func (c *checker) checkComponent(component *resource.Component) {
 		return // package resourcecheck reports it
 	}
 	c.checkPaths(component)
-	if c.forCluster(component.Head()) {
+	_, isOfEnvironment := environmentOf(component.Source.File)
+	switch {
+	case isOfEnvironment: // A deployment replaces a local store, or refuses it.
+	case c.forCluster(component.Head()):
 		c.checkPodStorage(component)
-	} else {
+	default:
 		c.checkStoreIsNamed(component)
 	}
 	if name := component.SecretStore(""); name != "" && name != "kubernetes" {
@@ -222,7 +225,8 @@ func (c *checker) checkSecrets(h *resource.Header, name, field string, refs map[
 		c.problem(h, field, "there is no secret store %q: add a component of a type \"secretstores.…\" with this name", name)
 		return
 	}
-	if !strings.EqualFold(store.Spec.Type, "secretstores.local.file") {
+	_, isOfEnvironment := environmentOf(h.Source.File) // Its secrets are in its cluster.
+	if isOfEnvironment || !strings.EqualFold(store.Spec.Type, "secretstores.local.file") {
 		return
 	}
 	var dirs []string
