@@ -52,7 +52,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_LOCAL_PROVIDER`" + ` | where to ask for the local services that [reloaded files](../guide/self-hosted.md#choose-components-and-settings) need; set by ` + "`dapr run`" + ` |
 | ` + "`DAPR_JOIN`" + ` | ` + "`true`" + ` accepts [sessions](../guide/join.md), and ` + "`holder`" + ` makes the first session the app; set by the injector |
 | ` + "`DAPR_JOIN_IDLE`" + ` | how long a holder runs without a session; 5m by default |
-| ` + "`DAPR_PRE_STOP_SOCKET`" + ` | the unix domain socket through which ` + "`--pre-stop`" + ` makes the sidecar [drain](../guide/production.md#rolling-updates); set by the injector |
+| ` + "`DAPR_PRE_STOP_SOCKET`" + ` | the unix domain socket through which ` + "`--pre-stop`" + ` makes the sidecar [drain](../guide/kubernetes.md#rolling-updates); set by the injector |
 | ` + "`DAPR_ACCEPT_ACTOR_STORE`" + ` | the ID of a [new actor store](actors.md#changing-the-actor-store) that needs no data from the former one, or ` + "`any`" + ` |
 | ` + "`DAPR_ACCEPT_SCHEDULER`" + ` | the ID of a [new scheduler](actors.md#a-lost-scheduler) that needs no reminders and jobs from the former one, or ` + "`any`" + ` |
 | ` + "`DAPR_SECRET_REFRESH_INTERVAL`" + ` | default of ` + "`--secret-refresh-interval`" + ` |

@@ -238,11 +238,11 @@ func TestAlertsFire(t *testing.T) {
 	out, err := promtool(t, ofChart, tests)
 	require.NoError(t, err, out)
 
-	guide, err := os.ReadFile("../../docs/guide/production.md")
+	page, err := os.ReadFile("../../docs/reference/troubleshooting.md")
 	require.NoError(t, err)
 	for _, r := range readRules(t) {
 		require.Contains(t, fired, r.Alert, "no scenario makes it fire")
-		require.Contains(t, string(guide), "`"+r.Alert+"`")
+		require.Contains(t, string(page), "`"+r.Alert+"`")
 	}
 }
 

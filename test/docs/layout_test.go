@@ -70,6 +70,15 @@ func wordsOf(t *testing.T, page string) int {
 	return len(strings.Fields(textOf(t, page)))
 }
 
+func TestNoGuideIsTooLong(t *testing.T) {
+	const maxWords = 2500
+	for _, page := range markdownFiles(t) {
+		if filepath.Dir(page) == "docs/guide" {
+			assert.LessOrEqual(t, wordsOf(t, page), maxWords, "%s: split it, or move details to the reference", page)
+		}
+	}
+}
+
 // The path is the numbered list of the index. Of the pages in one item, a reader takes one.
 func TestPathIsShortAndLinked(t *testing.T) {
 	const maxPages, maxWords = 8, 10_000

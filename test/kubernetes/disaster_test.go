@@ -20,6 +20,8 @@ import (
 const (
 	recoveryGuide = "backups.md"
 	backupFile    = "cluster.backup"
+	// jobsInPostgreSQL is a value of the chart.
+	jobsInPostgreSQL = "dapr_scheduler.postgresql.secretName=scheduler-database"
 )
 
 // TestDisasterRecovery loses an installation with the production values, whose jobs are in PostgreSQL, in both orders.
@@ -46,9 +48,9 @@ func (m *moving) installForProduction(t *testing.T, c cluster) {
 	c.lose(t, controlPlane) // An earlier test may have left the namespace.
 	c.kubectl(t, "create", "namespace", controlPlane)
 	c.kubectl(t, "create", "secret", "generic", "scheduler-database", "-n", controlPlane, "--from-literal=connectionString=host=postgres.default user=postgres sslmode=disable")
-	values, err := filepath.Abs("../../samples/production/values.yaml")
+	values, err := filepath.Abs("../../samples/production/control-plane.yaml")
 	require.NoError(t, err)
-	c.dapr(t, "init", "-k", "-n", controlPlane, "--values", values, "--set", "global.ha.enabled=false", "--wait")
+	c.dapr(t, "init", "-k", "-n", controlPlane, "--values", values, "--set", "global.ha.enabled=false", "--set", jobsInPostgreSQL, "--wait")
 	m.deployWithServers(t, c)
 	m.startReceiver(t)
 	m.admin.dapr(t, ofShop("workflow", "run", "-k", "order", "-i", "event", `--input={"data": {"id": "event", "item": "hat", "count": 1}}`)...)

@@ -80,7 +80,7 @@ var gateCases = []gateCase{
 	},
 }
 
-// TestDoctorAsAGate installs the production profile as its guide says. For each case, it compares the findings of
+// TestDoctorAsAGate installs the control plane of samples/production on three nodes. For each case, it compares the findings of
 // "dapr doctor -k --production", runs the commands that they advise, and requires that no finding is left.
 func TestDoctorAsAGate(t *testing.T) {
 	c := startedCluster(t)
@@ -128,12 +128,18 @@ func removeGate(t *testing.T, c cluster) {
 func installProfile(t *testing.T, c cluster) {
 	c.env = slices.Concat(c.env, guideVariables)
 	require.NoError(t, os.CopyFS(c.home, os.DirFS("../../samples/production")))
-	require.Contains(t, c.followPage(t, "production.md", "Install"), "No problems found; not checked: monitoring\n")
-	require.Contains(t, c.dapr(t, "upgrade", "-k", "--values", "values.yaml"), "Nothing to do")
+	require.NoError(t, os.CopyFS(filepath.Join(c.home, "deploy"), os.DirFS("testdata/profile")))
+	out := c.withTools(t, `kubectl create namespace "$SYSTEM"
+		kubectl create secret generic scheduler-database -n "$SYSTEM" --from-literal=connectionString="$DATABASE_URL"
+		dapr init -k -n "$SYSTEM" --values control-plane.yaml --set global.ha.podAntiAffinityPolicy=required,global.ha.topologyKey=kubernetes.io/hostname --set `+jobsInPostgreSQL+` --wait
+		dapr backup -k --output-file cluster.backup
+		dapr doctor -k --production`)
+	require.Contains(t, out, "No problems found; not checked: monitoring\n")
+	require.Contains(t, c.dapr(t, "upgrade", "-k", "--values", "control-plane.yaml"), "Nothing to do")
 	// Only the first node has the app's image.
-	c.shell(t, `mv kubernetes deploy; sed -i -e 's/replicas: 0/replicas: 1/' -e 's/^    spec:/&\n      nodeName: `+firstNode+`/' \
+	c.shell(t, `sed -i -e 's/replicas: 0/replicas: 1/' -e 's/^    spec:/&\n      nodeName: `+firstNode+`/' \
 		-e 's|image: .*|image: localhost/doctor-app:1\n        imagePullPolicy: Never\n        args: [serve]|' deploy/app.yaml`)
-	c.followPage(t, "pilot-to-production.md", "Prepare the cluster")
+	c.withTools(t, applyProfile)
 }
 
 // advisedCommand matches a fix that is a command, possibly after its purpose.

@@ -39,11 +39,11 @@ type moving struct {
 	pilotLog string
 }
 
-// TestMovingState follows docs/guide/pilot-to-production.md and backups.md with the checkout sample.
+// TestMovingState follows docs/guide/backups.md with the checkout sample.
 func TestMovingState(t *testing.T) {
 	m := &moving{}
 	m.run(t, []step{
-		{name: "the apps are deployed with the production profile", do: m.deploy},
+		{name: "the apps are deployed with encryption, signing and a token", do: m.deploy},
 		{name: "the pilot is exported with an order at every kind of wait", do: m.runPilot},
 		{name: "an import is killed", do: m.killImport, optional: true},
 		{name: "the import is repeated", do: m.repeatImport},
@@ -130,7 +130,7 @@ func (m *moving) runPilot(t *testing.T, c cluster) {
 	workflow := func(args ...string) { p.dapr(t, append([]string{"workflow"}, args...)...) }
 	workflow("run", "order", "-i", "event", input("event", 20))
 	p.awaitMatch(t, "TimerCreated", "workflow", "history", "event")
-	require.Contains(t, m.follow(t, "Rehearse"), "Using the namespace "+moveNamespace)
+	require.Contains(t, m.follow(t, "Rehearse the move"), "Using the namespace "+moveNamespace)
 	require.Zero(t, c.storedFillers(t))
 
 	workflow("run", "order", "-i", "suspended", input("suspended", 20))
@@ -143,7 +143,7 @@ func (m *moving) runPilot(t *testing.T, c cluster) {
 	workflow("raise-event", "suspended/approval", "--input", "true")
 	workflow("run", "preorder", "-i", "timer", input("timer", 1))
 	workflow("run", "order", "-i", "start", "--start-time", "90s", input("start", 1))
-	m.follow(t, "Export the pilot")
+	m.follow(t, "Export the app")
 	require.Zero(t, shop.exitCode(t))
 	m.pilotLog = shop.text()
 	require.Len(t, completedActivities(m.pilotLog), 4, "the timer and the start time have yet to come")

@@ -27,7 +27,7 @@ var forProduction = []string{
 	"--set", "schedulerBackup.enabled=true,schedulerBackup.keep=1000,schedulerBackup.schedule=@every 3s",
 }
 
-// backupCommand returns the arguments of kubectl for a command of the backup, as docs/guide/production.md has them.
+// backupCommand returns the arguments of kubectl for a command of the backup.
 func backupCommand(args ...string) []string {
 	return append([]string{"exec", "-n", controlPlane, "deployment/" + schedulerBackup, "--", "/scheduler", "backup"}, args...)
 }

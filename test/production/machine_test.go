@@ -1,13 +1,12 @@
 //go:build linux
 
-// Package production runs the samples and the tools of the CLI under samples/production, which turns on the features
-// that the other suites test one at a time.
+// Package production runs the samples and the tools of the CLI under the profile: the features of samples/production,
+// and those of testdata/config.yaml. The other suites test them one at a time.
 package production
 
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/cookiejar"
 	"os"
@@ -22,7 +21,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/test/helpers/authority"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
@@ -71,6 +69,7 @@ func newMachine(t *testing.T) *machine {
 	require.NoError(t, os.CopyFS(m.home, os.DirFS(root+"/samples")))
 	require.NoError(t, os.Symlink(repository+"/test/docs/node_modules", m.home+"/node_modules"))
 	m.writeSecrets()
+	m.writeProfile()
 	m.sh(`dapr init
 		cp production/config.yaml .dapr
 		cp .dapr/components/pubsub.yaml checkout/shop/resources/components.yaml
@@ -105,24 +104,6 @@ func newDeploymentWith(t *testing.T, mtls string) *machine {
 func (m *machine) writeSecrets() {
 	m.t.Helper()
 	require.NoError(m.t, os.WriteFile(m.home+"/secrets.json", fmt.Appendf(nil, `{"database": %q, "stateKey": %q}`, m.database, stateKey), 0o600))
-}
-
-// applyConfiguration replaces the Configuration of a sample with the profile's, and keeps its further workflow settings.
-func (m *machine) applyConfiguration(file string) {
-	m.t.Helper()
-	read := func(file string) (whole, workflow map[string]any) {
-		text, err := os.ReadFile(filepath.Join(m.home, file))
-		require.NoError(m.t, err)
-		require.NoError(m.t, yaml.Unmarshal(text, &whole))
-		return whole, whole["spec"].(map[string]any)["workflow"].(map[string]any)
-	}
-	_, own := read(file)
-	profile, workflow := read("production/config.yaml")
-	maps.Copy(own, workflow)
-	maps.Copy(workflow, own)
-	text, err := yaml.Marshal(profile)
-	require.NoError(m.t, err)
-	require.NoError(m.t, os.WriteFile(filepath.Join(m.home, file), text, 0o600))
 }
 
 // command returns a shell in the home directory, which stops at the first failure.

@@ -30,7 +30,7 @@ func TestRollbackFromEncryption(t *testing.T) {
 	m.awaitStatus("ended", "COMPLETED")
 	require.NotContains(t, m.rows(), "private-")
 
-	restartWith("/encryptActorState/{n;s/true/false/}")
+	restartWith("/encryptActorState/s/true/false/")
 	require.Regexp(t, `carts still has 1 row .*\|\|ann\|\|items`, doctor())
 	add("cap")
 	m.sh(`dapr workflow raise-event waiting/decision -a patterns --input '{"approved": true}'`)
@@ -50,7 +50,7 @@ func TestRollbackFromEncryption(t *testing.T) {
 		require.Regexp(t, app+" writes with .* encrypts 0 rows", found)
 	}
 
-	restartWith("/primaryEncryptionKey/,+3d")
+	restartWith("/primaryEncryptionKey/,+1d")
 	require.Contains(t, m.sh("dapr actor state Cart ann"), "private-hat")
 	add("bag")
 	m.sh(`dapr workflow raise-event later/decision -a patterns --input '{"approved": true}'`)

@@ -8,9 +8,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 )
 
-// RegistryFlag defines the flag for the registry that a cluster pulls the image from.
-func RegistryFlag(flags *pflag.FlagSet, p *string) {
-	flags.StringVar(p, "image-registry", "", "Registry with path; the cluster pulls the image REGISTRY/dapr:VERSION (default: "+image.DefaultRegistry+")")
+// RegistryFlag defines the flag for the registry that a cluster pulls the image from. byDefault is for its help text.
+func RegistryFlag(flags *pflag.FlagSet, p *string, byDefault string) {
+	flags.StringVar(p, "image-registry", "", "Registry with path; the cluster pulls the image REGISTRY/dapr:VERSION (default: "+byDefault+")")
 }
 
 // Registry checks the value of RegistryFlag.

@@ -358,13 +358,13 @@ func TestExamineIsCanceled(t *testing.T) {
 }
 
 func TestEveryCheckIsNamedOnceAndDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/guide/troubleshooting.md")
+	page, err := os.ReadFile("../../../docs/reference/troubleshooting.md")
 	require.NoError(t, err)
 	machine, cluster, ok := strings.Cut(string(page), "\n### Checks in a cluster\n")
 	require.True(t, ok)
 	documented := func(name, in string, seen map[string]bool) {
 		require.False(t, seen[name], "two checks named %s", name)
-		require.Regexp(t, "\n\\| [^|]*`"+name+"`", in, "no row of docs/guide/troubleshooting.md lists the check")
+		require.Regexp(t, "\n\\| [^|]*`"+name+"`", in, "no row of docs/reference/troubleshooting.md lists the check")
 		seen[name] = true
 	}
 	seen := make(map[string]bool)

@@ -168,7 +168,7 @@ func TestProductionInOneNamespace(t *testing.T) {
 }
 
 func TestTheGuideHasTheSizes(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/guide/production.md")
+	guide, err := os.ReadFile("../../../docs/guide/control-plane.md")
 	require.NoError(t, err)
 	for _, g := range guidelines {
 		require.Contains(t, string(guide), fmt.Sprintf("| `%s` | %s |", g.chart, g.memory))

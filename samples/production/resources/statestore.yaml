@@ -3,16 +3,12 @@ kind: Component
 metadata:
   name: statestore
 spec:
-  type: state.postgresql
-  version: v2
+  type: state.sqlite    # becomes PostgreSQL, as in staging
+  version: v1
   metadata:
-  - name: connectionString
-    secretKeyRef: {name: database}
-  - name: actorStateStore
-    value: "true"
-  - name: primaryEncryptionKey
-    secretKeyRef: {name: stateKey}
-  - name: encryptActorState
-    value: "true"
+  - {name: connectionString, value: statestore.db}
+  - {name: actorStateStore, value: "true"}
+  - {name: primaryEncryptionKey, secretKeyRef: {name: stateKey}}
+  - {name: encryptActorState, value: "true"}
 auth:
   secretStore: secrets

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -128,22 +127,17 @@ func TestGKEGetsNoListOfProcessors(t *testing.T) {
 	require.Contains(t, gke.render(t, "global.daprControlPlaneArch=arm64")["dapr_operator/templates/deployment.yaml"], "values: [arm64]")
 }
 
-// The chart cannot adapt by itself, because standard clusters of GKE have the API auto.gke.io too.
-func TestProductionValuesSayWhatAutopilotNeeds(t *testing.T) {
-	file, err := os.ReadFile("../../../../samples/production/values.yaml")
+// GKE Autopilot rejects required anti-affinity for small pods. The chart cannot adapt by itself, because standard clusters
+// of GKE have the API auto.gke.io too.
+func TestProductionValuesSuitAutopilot(t *testing.T) {
+	file, err := os.ReadFile("../../../../samples/production/control-plane.yaml")
 	require.NoError(t, err)
-	advice := regexp.MustCompile(`GKE Autopilot.*\n# +--set (\S+)`).FindSubmatch(file)
-	require.NotNil(t, advice)
-	var profile Values
-	require.NoError(t, yaml.Unmarshal(file, &profile))
-	requiresSpreading := func() bool {
-		release, err := loadChart(t).Template(t.Context(), target, profile)
-		require.NoError(t, err)
-		return regexp.MustCompile(`podAntiAffinity:\s+required`).MatchString(release.Manifest)
-	}
-	require.True(t, requiresSpreading())
-	require.NoError(t, profile.Set(string(advice[1])))
-	require.False(t, requiresSpreading())
+	var values Values
+	require.NoError(t, yaml.Unmarshal(file, &values))
+	release, err := loadChart(t).Template(t.Context(), target, values)
+	require.NoError(t, err)
+	require.Regexp(t, `podAntiAffinity:\s+preferred`, release.Manifest)
+	require.NotRegexp(t, `podAntiAffinity:\s+required`, release.Manifest)
 }
 
 func TestOpenShiftWarnsOfSidecarsThatNobodyScrapes(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/chartflags"
+	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -44,7 +45,7 @@ func (o *clusterOptions) define(cmd *cobra.Command) {
 	flags.BoolVar(&o.ha, "enable-ha", false, "With -k: run three pods of each service")
 	flags.BoolVar(&o.mtls, "enable-mtls", true, "With -k: authenticate sidecars and encrypt calls between them")
 	flags.BoolVar(&o.dev, "dev", false, "With -k: create example resources for evaluation")
-	cmdutil.RegistryFlag(flags, &o.registry)
+	cmdutil.RegistryFlag(flags, &o.registry, image.DefaultRegistry)
 	cmdutil.VariantFlag(flags, &o.variant)
 	flags.StringArrayVar(&o.set, "set", nil, "With -k: value for the Helm chart, as name=value (repeatable)")
 	flags.StringArrayVar(&o.files, "values", nil, "With -k: YAML file with values for the Helm chart; other flags override it (repeatable)")

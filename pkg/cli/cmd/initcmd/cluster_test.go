@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
-const profile = "../../../../samples/production/values.yaml"
+const profile = "testdata/profile.yaml"
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 

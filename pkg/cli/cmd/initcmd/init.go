@@ -64,7 +64,7 @@ The command waits until all pods are ready. If it fails or is killed, run it aga
   # Set values of the Helm chart
   dapr init --kubernetes --set global.logAsJson=true --set dapr_sentry.logLevel=debug
 
-  # Install with a file of values, such as that of the production profile
+  # Install with a file of values, such as control-plane.yaml of the production sample
   dapr init --kubernetes --namespace platform --values values.yaml --wait
 
   # Restore a lost control plane

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/flags/chartflags"
+	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/installer/migration"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -78,7 +79,7 @@ jobs that start workflows.`,
 	for _, name := range []string{"undo", "yes", "force"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
-	cmdutil.RegistryFlag(flags, &opts.registry)
+	cmdutil.RegistryFlag(flags, &opts.registry, image.DefaultRegistry)
 	cmdutil.ClusterFlags(cmd, f)
 	return cmd
 }

@@ -97,7 +97,7 @@ To upgrade the runtime on this machine, use "dapr init".`,
 	flags.StringArrayVar(&opts.set, "set", nil, "Value for the Helm chart, as name=value (repeatable)")
 	flags.StringArrayVar(&opts.unset, "unset", nil, "Name of a value that was set earlier, and that returns to the chart's default (repeatable)")
 	cmdutil.CommandLineOnly(flags, "unset")
-	cmdutil.RegistryFlag(flags, &opts.registry)
+	cmdutil.RegistryFlag(flags, &opts.registry, "as before")
 	cmdutil.VariantFlag(flags, &opts.variant)
 	cmdutil.ClusterFlags(cmd, f)
 	return cmd

@@ -1,4 +1,4 @@
-# Any other secret store works too. It needs the secrets "database" and "stateKey".
+# The store of the secrets "database" and "stateKey".
 apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata:

@@ -1,7 +1,3 @@
-# The control plane for production, on three or more nodes. docs/guide/production.md explains each value.
-#   dapr init -k -n NAMESPACE --values values.yaml --wait
-# GKE Autopilot rejects required anti-affinity for a pod with less than 500m of CPU. There, add:
-#   --set global.ha.podAntiAffinityPolicy=preferred
 global:
   ha:
     enabled: true
@@ -28,7 +24,3 @@ dapr_sentry:
 dapr_sidecar_injector:
   resources:
     requests: {memory: 64Mi}
-
-# If the cluster has the Prometheus Operator:
-# podMonitor: {enabled: true}
-# alerts: {enabled: true}

@@ -1,3 +1,4 @@
+# What the samples need on one machine, beside the features and the retention of samples/production.
 apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata:
@@ -6,18 +7,12 @@ spec:
   mtls:
     enabled: true
     sentryAddress: "${SENTRY_ADDRESS}"   # used only with DAPR_TRUST_ANCHORS
-  features:
-  - {name: WorkflowHistorySigning, enabled: true}
   secrets:
     scopes:
     - {storeName: secrets, defaultAccess: deny}   # only components read these secrets
   workflow:
-    stateRetentionPolicy:
-      completed: 168h
-      terminated: 720h                   # a failed instance stays until you retry or purge it
     maxConcurrentWorkflowInvocations: 50
     maxConcurrentActivityInvocations: 20
-    # These workflows and activities are those of the other samples. Name your own.
     activityRetries:                     # about an hour of attempts
     - {name: price, maxAttempts: 20, interval: 1s, maxInterval: 5m, except: [unknown item]}
     onFailure:                           # then wait for "dapr workflow retry", or for fixed code
