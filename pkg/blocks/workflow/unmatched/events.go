@@ -185,7 +185,7 @@ func (w *Watcher) examine(id string, instance *record.Instance) (found []symptom
 		if meant == "" {
 			meant = w.MeantEvent(name)
 		}
-		text := fmt.Sprintf("the instance %s of the workflow %s has got it, and no step has taken it", id, progress.Started.GetExecutionStarted().GetName())
+		text := fmt.Sprintf("the instance %s of the workflow %s has received it, but has not waited for it", id, progress.Started.GetExecutionStarted().GetName())
 		switch {
 		case meant != "":
 			text += "; did you mean " + meant + "?"

@@ -42,7 +42,7 @@ all their processes have ended. If an app cannot be stopped, an error is printed
 the exit code is still 0.
 
 An app gets no new events and calls, and has 5 seconds to finish the running ones.
-Then it is asked to end, and killed if it still runs after another 5 seconds.
+Then it is asked to end, and killed if it still runs after another 4 seconds.
 
 With --run-file, stop all apps that "dapr run --run-file" started from this file.
 
