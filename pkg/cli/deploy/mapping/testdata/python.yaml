@@ -106,7 +106,18 @@ data:
             which ends this alert but not the loss.
           summary: PostgreSQL has lost the table of the component {{ $labels.component
             }} of shop.
-        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="shop"})
+        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="shop",server="postgres"})
+          == 1
+        for: 1m
+        labels:
+          project: shop
+          severity: critical
+      - alert: DaprProjectBrokerEmpty
+        annotations:
+          description: Restore a backup, or restart the apps to accept the loss.
+          summary: Redis has lost a topic of the component {{ $labels.component }} of
+            shop, with its waiting events.
+        expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="shop",server="redis"})
           == 1
         for: 1m
         labels:
