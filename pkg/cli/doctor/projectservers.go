@@ -107,7 +107,9 @@ func usage(u health.Use) string {
 func (s *snapshot) asSidecarsSee(ctx context.Context, p project, explained map[string]bool) (found []Finding) {
 	var apps []kubernetes.App
 	for _, pod := range s.podsOfProject(p) {
-		if app, isApp := kubernetes.AppOf(pod); isApp && app.Running() && (sidecarReady(pod) || !s.isStarting(pod)) {
+		app, isApp := kubernetes.AppOf(pod)
+		hasStarted := sidecarReady(pod) || !s.isStarting(pod)
+		if isApp && app.Running() && hasStarted {
 			apps = append(apps, app)
 		}
 	}

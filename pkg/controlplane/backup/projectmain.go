@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -43,7 +44,7 @@ type agent struct {
 
 // ProjectMain runs one of the commands of package backupapi. It has already printed the error that it returns.
 func ProjectMain(ctx context.Context, args []string, env service.LookupEnv, stdin io.Reader, stdout, stderr io.Writer) error {
-	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
+	if len(args) == 1 && slices.Contains([]string{"--help", "-h"}, args[0]) {
 		_, err := fmt.Fprintln(stdout, projectAbout)
 		return err
 	}

@@ -36,10 +36,12 @@ func (opts *options) runForProject(cmd *cobra.Command) error {
 		p.Timeout = opts.timeout
 	}
 	writesFile := cmd.Flags().Changed("output-file")
+	needsFile := p.Stored != "" || p.WithSecrets
+	concernsFile := writesFile || needsFile
 	switch {
-	case p.List && (writesFile || p.Stored != "" || p.WithSecrets):
+	case p.List && concernsFile:
 		return cmdutil.FlagErrorf("--list only lists: leave out --output-file, --backup and --with-secrets")
-	case !writesFile && (p.Stored != "" || p.WithSecrets):
+	case !writesFile && needsFile:
 		return cmdutil.FlagErrorf("--backup and --with-secrets need --output-file")
 	case p.Path == cmdutil.StandardStream && p.Output != "":
 		return cmdutil.FlagErrorf("--output-file - takes the standard output: leave out --output")

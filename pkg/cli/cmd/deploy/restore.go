@@ -141,7 +141,8 @@ func (opts *restoreOptions) restoreFile(ctx context.Context, project string, fil
 		return err
 	}
 	apps := "Work that was open then can run a second time"
-	if opts.flags.NoStart || backup.Values.IsStopped() && d.Facts.Promotion == nil {
+	wasSavedStopped := backup.Values.IsStopped() && d.Facts.Promotion == nil
+	if opts.flags.NoStart || wasSavedStopped {
 		apps = `Its apps are stopped, until "dapr deploy" starts them`
 	}
 	return opts.Done(opts.output, result, "Restored %s as it was at %s. %s", project, backup.Created.Local().Format(time.DateTime), apps)

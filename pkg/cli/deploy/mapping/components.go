@@ -28,6 +28,7 @@ func CategoryOf(c *resource.Component) string {
 func (r *resources) mapComponent(u *used, c *resource.Component) bool {
 	typ := catalog.Canonical(c.Spec.Type)
 	risk, isRisky := podstorage.Check(c, nil, nil)
+	isLocalIndex := typ == "search.sqlite" || typ == "vector.sqlite"
 	switch {
 	case typ == "state.sqlite" && isRisky:
 		u.place = r.replaceSQLite(c, u.dir)
@@ -39,7 +40,7 @@ func (r *resources) mapComponent(u *used, c *resource.Component) bool {
 		u.place = r.movePostgres(c)
 	case isRisky && u.isDefault:
 		return false
-	case isRisky && (typ == "search.sqlite" || typ == "vector.sqlite"):
+	case isRisky && isLocalIndex:
 		u.place = r.replaceIndex(c, u.dir)
 	case isRisky && typ == "binarystore.localstorage":
 		r.refuseLocalFiles(c)

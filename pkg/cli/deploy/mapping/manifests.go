@@ -92,12 +92,13 @@ func (p *Project) obstacleOf(o *unstructured.Unstructured) string {
 		return parsed.Matches(labels.Set(o.GetLabels()))
 	}
 	_, _, annotationsErr := unstructured.NestedNullCoercingStringMap(o.Object, "metadata", "annotations")
+	hasValues := has("data") || has("stringData")
 	switch {
 	case p.options.Target == Compose:
 		return "needs Kubernetes: export an environment without it"
 	case annotationsErr != nil:
 		return "has an annotation that is no text: put its value in quotes"
-	case o.GetKind() == "Secret" && (has("data") || has("stringData")):
+	case o.GetKind() == "Secret" && hasValues:
 		return `has values, which Git and each revision of the release would keep: store them with "dapr secrets set", or use a SealedSecret or an ExternalSecret`
 	case slices.Contains(clusterKinds, o.GetKind()):
 		return WholeClusterAdvice

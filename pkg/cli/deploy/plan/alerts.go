@@ -59,7 +59,8 @@ func (p *planner) planAlerts() {
 	// With a second PodMonitor, every sum would count the sidecars twice.
 	if p.Overrides.Given.Alerts.PodMonitor == nil {
 		hadNone := last.PodMonitor != nil && !*last.PodMonitor && !slices.Contains(p.Cluster.LastValues.Overrides, "alerts.podMonitor")
-		alerts.PodMonitor = new(!m.ScrapesSidecars && !(m.Servers.IsPartial && hadNone))
+		staysWithout := m.Servers.IsPartial && hadNone
+		alerts.PodMonitor = new(!m.ScrapesSidecars && !staysWithout)
 	}
 	if len(alerts.Labels) == 0 {
 		alerts.Labels = p.chooseAlertLabels()

@@ -24,10 +24,11 @@ func (f Facts) NeedOfCheck(next *Plan, appID string) Need {
 	isStopped := exists && replicas == 0
 	hadStore := f.Last.HasWorkflows(appID) || f.Cluster.IsUnrecorded
 	mayHaveStore := !isStopped && next.Data.HasWorkflows(appID) // a failed revision may have added it
+	staysStopped := leavesOut(next.Values, appID) || next.Values.Apps[appID].Migration > 0
 	switch {
 	case !hadStore && !mayHaveStore:
 		return Never
-	case isStopped && (leavesOut(next.Values, appID) || next.Values.Apps[appID].Migration > 0):
+	case isStopped && staysStopped:
 		return Never
 	case isStopped && leavesOut(f.Cluster.LastValues, appID):
 		return Always

@@ -79,7 +79,8 @@ func (p *planner) protocolsFor(g Gateway, host string) (protocols []string) {
 func (l listener) servesHTTP() bool {
 	kinds := l.AllowedRoutes.Kinds
 	admitsKind := len(kinds) == 0 || slices.ContainsFunc(kinds, func(k metav1.GroupKind) bool { return k.Kind == "HTTPRoute" })
-	return admitsKind && (l.Protocol == "HTTP" || l.Protocol == "HTTPS")
+	speaksHTTP := l.Protocol == "HTTP" || l.Protocol == "HTTPS"
+	return admitsKind && speaksHTTP
 }
 
 // matches lets a wildcard stand for one label or more, as the Gateway API does.

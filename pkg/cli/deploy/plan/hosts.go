@@ -102,10 +102,12 @@ func (p *planner) chooseEntrance() {
 	classes := p.classNames(false)
 	defaults := p.classNames(true)
 	gateways := p.admittingGateways()
+	mayHaveLastClass := e.Classes.IsPartial || slices.Contains(classes, lastClass)
+	mayHaveLastGateway := e.Gateways.IsPartial || slices.Contains(gateways, lastGateway)
 	switch {
-	case lastClass != "" && (e.Classes.IsPartial || slices.Contains(classes, lastClass)):
+	case lastClass != "" && mayHaveLastClass:
 		ingress.Class = lastClass
-	case lastGateway != "" && (e.Gateways.IsPartial || slices.Contains(gateways, lastGateway)):
+	case lastGateway != "" && mayHaveLastGateway:
 		ingress.Gateway = lastGateway
 	case len(defaults) == 1:
 		ingress.Class = defaults[0]
@@ -140,9 +142,10 @@ func (p *planner) planIssuer() {
 		names = append(names, issuer.Name)
 	}
 	last := p.lastChoice("ingress.issuer", p.Cluster.LastValues.Ingress.Issuer)
+	mayHaveLast := issuers.IsPartial || slices.Contains(names, last)
 	switch {
 	case ingress.Issuer != "":
-	case last != "" && (issuers.IsPartial || slices.Contains(names, last)):
+	case last != "" && mayHaveLast:
 		ingress.Issuer = last
 	case len(names) == 1:
 		ingress.Issuer = names[0]

@@ -48,5 +48,6 @@ func (p *Plan) Checksum() string {
 // wasLeftOutMigration reports whether a migration has had a Deployment only because the value replicas had left it out. An
 // export does not know its last values.
 func (p *planner) wasLeftOutMigration(appID string) bool {
-	return p.Values.Apps[appID].Migration > 0 && (p.Cluster == nil || p.Cluster.Replicas[appID] == 0)
+	mayHaveBeenStopped := p.Cluster == nil || p.Cluster.Replicas[appID] == 0
+	return p.Values.Apps[appID].Migration > 0 && mayHaveBeenStopped
 }

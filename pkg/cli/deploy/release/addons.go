@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
@@ -109,7 +110,7 @@ func (d *Deployment) readHostClaims(ctx context.Context, claims *plan.Listing[pl
 	routes, routesErr := listVisible[route](ctx, d, gatewayAPI.WithResource("httproutes"))
 	claims.IsPartial = ingresses.IsPartial || routes.IsPartial
 	for _, r := range slices.Concat(ingresses.Items, routes.Items) {
-		isOwn := r.Namespace == d.Namespace && r.Annotations["meta.helm.sh/release-name"] == d.Name
+		isOwn := r.Namespace == d.Namespace && r.Annotations[helm.ReleaseAnnotation] == d.Name
 		isChallenge := r.Labels["acme.cert-manager.io/http01-solver"] == "true"
 		if isOwn || isChallenge {
 			continue

@@ -262,7 +262,8 @@ func (r *Release) stateOf(ctx context.Context, job *batchv1.Job) (s jobState) {
 		}
 		return s
 	}
-	switch problem, isStuck := r.Cluster.StartProblem(ctx, s.pod); {
+	problem, isStuck := r.Cluster.StartProblem(ctx, s.pod)
+	switch {
 	case !isStuck:
 	case podcheck.IsLasting(problem) && s.pod.Status.Phase == corev1.PodPending:
 		s.failure = problem.String()
@@ -275,7 +276,8 @@ func (r *Release) stateOf(ctx context.Context, job *batchv1.Job) (s jobState) {
 // whyFailed describes the end of a pod in the phase Failed.
 func whyFailed(pod *corev1.Pod) string {
 	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		switch end := status.State.Terminated; {
+		end := status.State.Terminated
+		switch {
 		case end == nil || end.ExitCode == 0 || pod.Status.Reason != "":
 		case end.Reason == "OOMKilled":
 			return "it ran out of memory, so raise its memory limit"

@@ -41,7 +41,8 @@ func (r *Release) Promotable(ctx context.Context) (projectchart.Values, error) {
 	values := current.values
 	pinned := make(map[string]string)
 	for _, app := range s.apps(ctx) {
-		switch wanted := values.ImageOf(app.AppID); {
+		wanted := values.ImageOf(app.AppID)
+		switch {
 		case app.Health == appMissing:
 			return values, fmt.Errorf("the Deployment of %s is missing: deploy it again", app.AppID)
 		case app.Image != wanted:
@@ -101,7 +102,8 @@ func (d *Deployment) checkPromotedImages(ctx context.Context, wanted, last proje
 	b := d.Builder
 	source, from := d.Facts.Promotion.From, d.Facts.Promotion.Values
 	b.Registry = cmp.Or(b.Registry, last.Registry, from.Registry)
-	b.Insecure = b.Insecure || b.Registry == from.Registry && d.Source.IsInsecure
+	sharesInsecureRegistry := b.Registry == from.Registry && d.Source.IsInsecure
+	b.Insecure = b.Insecure || sharesInsecureRegistry
 	images := mapping.Images{Registry: b.Registry, Architecture: from.Architecture, References: map[string]string{}, Users: map[string]mapping.User{}}
 	for appID, user := range from.Provenance.Users {
 		images.Users[appID] = mapping.User(user)

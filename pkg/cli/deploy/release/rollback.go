@@ -84,7 +84,8 @@ func (l *lock) rollbackTarget(history []revision) (revision, error) {
 	for _, r := range slices.Backward(history[:len(history)-1]) {
 		isEarlier := r.since() < current.since() && !isSameVersion(r.values, current.values)
 		isRetry := isUnfinished && r.since() <= current.since()
-		if l.resultOf(r) == Healthy && (isEarlier || isRetry) {
+		isCandidate := isEarlier || isRetry
+		if l.resultOf(r) == Healthy && isCandidate {
 			return r, nil
 		}
 	}

@@ -161,7 +161,8 @@ func (d *Deployment) secretState(ctx context.Context, change plan.SecretChange, 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewDeadline)
 	defer cancel()
 	subject := "T" + strings.TrimPrefix(change.String(), "t")
-	switch secret, err := d.secret(ctx, d.Namespace, change.Secret(d.Name)); {
+	secret, err := d.secret(ctx, d.Namespace, change.Secret(d.Name))
+	switch {
 	case err != nil:
 		return subject + " may have been changed"
 	case secret != nil && maps.EqualFunc(secret.Data, data, bytes.Equal):

@@ -109,7 +109,8 @@ func (all ignoreRules) matches(name, relative string, isDir bool) bool {
 			return !r.negated
 		}
 	}
-	if name == all.runFile || all.runFile != "" && environment.IsDir(all.runFile, name) {
+	isOfEnvironments := all.runFile != "" && environment.IsDir(all.runFile, name)
+	if name == all.runFile || isOfEnvironments {
 		return true
 	}
 	return isBuildOutput(name) && !all.runsFrom(name)
