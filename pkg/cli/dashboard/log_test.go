@@ -2,27 +2,25 @@ package dashboard
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	clientset "k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubetest"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
-	"github.com/hyperdapr/dapr/pkg/resource/inject"
 )
+
+func logged(app string, at time.Time, text string) source.LogLine {
+	return source.LogLine{App: app, Time: at, Text: text}
+}
 
 // shown writes a match as [text], context as (text), and a gap as --.
 func shown(lines []logLine) (all []string) {
@@ -44,21 +42,21 @@ func shown(lines []logLine) (all []string) {
 func TestASearchHasTheContextOfItsOwnApp(t *testing.T) {
 	f := &logsearch.Filter{Search: logsearch.For("hat"), Origin: "app", Context: 1}
 	for i, text := range []string{"1", "2", "a Hat", "3", "4", "hat", "5", "6", "7", "hat"} {
-		f.Add("shop", time.Unix(int64(i), 0), "== APP - shop == "+text)
-		f.Add("shop", time.Unix(int64(i), 0), "== DAPR == hat")
-		f.Add("stock", time.Unix(int64(i), 0), "== APP == scarf")
+		f.Add(logged("shop", time.Unix(int64(i), 0), "== APP - shop == "+text))
+		f.Add(logged("shop", time.Unix(int64(i), 0), "== DAPR == hat"))
+		f.Add(logged("stock", time.Unix(int64(i), 0), "== APP == scarf"))
 	}
 	assert.Equal(t, []string{"--", "(2)", "a [Hat]", "(3)", "(4)", "[hat]", "(5)", "--", "(7)", "[hat]"}, shown(take(f).Lines))
-	f.Add("shop", time.Unix(20, 0), "== APP == 8")
+	f.Add(logged("shop", time.Unix(20, 0), "== APP == 8"))
 	assert.Equal(t, []string{"(8)"}, shown(take(f).Lines))
 }
 
 func TestASearchCannotSpellOutASecret(t *testing.T) {
 	const line = "== DAPR == cannot reach postgres://me:swordfish@db"
 	f := &logsearch.Filter{Search: logsearch.For("sword"), Context: 1}
-	f.Add("shop", time.Time{}, line)
+	f.Add(logged("shop", time.Time{}, line))
 	require.Empty(t, take(f).Lines)
-	f.Add("shop", time.Time{}, "== APP == sword")
+	f.Add(logged("shop", time.Time{}, "== APP == sword"))
 	lines := shown(take(f).Lines)
 	require.Len(t, lines, 3)
 	require.NotContains(t, lines[1], "swordfish", "nor does the context")
@@ -68,7 +66,7 @@ func TestMergedLogsKeepTheLatestLines(t *testing.T) {
 	f := new(logsearch.Filter)
 	for first, app := range []string{"even", "odd"} {
 		for i := first; i < 5*logsearch.MaxBatch; i += 2 {
-			f.Add(app, time.Unix(int64(i), 0), fmt.Sprint("== APP == ", i))
+			f.Add(logged(app, time.Unix(int64(i), 0), fmt.Sprint("== APP == ", i)))
 		}
 	}
 	batch := take(f)
@@ -76,7 +74,7 @@ func TestMergedLogsKeepTheLatestLines(t *testing.T) {
 	assert.Equal(t, 4*logsearch.MaxBatch, batch.Skipped)
 	assert.Equal(t, []string{"4000", "4001"}, shown(batch.Lines[:2]))
 
-	f.Add("odd", time.Time{}, "== APP == "+strings.Repeat("s", 3*logsearch.MaxLine))
+	f.Add(logged("odd", time.Time{}, "== APP == "+strings.Repeat("s", 3*logsearch.MaxLine)))
 	assert.Equal(t, []string{strings.Repeat("s", logsearch.MaxLine-len("== APP == ")) + "…"}, shown(take(f).Lines))
 }
 
@@ -94,12 +92,12 @@ func TestLevels(t *testing.T) {
 		"found no error":                                           logsearch.Info,
 	} {
 		f := new(logsearch.Filter)
-		f.Add("shop", time.Time{}, text)
+		f.Add(logged("shop", time.Time{}, text))
 		assert.Equal(t, want, take(f).Lines[0].Level, text)
 	}
 	f := &logsearch.Filter{Level: logsearch.Error}
 	for _, line := range []string{"APP == TypeError: x", "DAPR == fine", "APP ==     at order", "APP == WARN low", "APP ==  stock"} {
-		f.Add("shop", time.Time{}, "== "+line)
+		f.Add(logged("shop", time.Time{}, "== "+line))
 	}
 	assert.Equal(t, []string{"TypeError: x", "    at order"}, shown(take(f).Lines))
 }
@@ -130,19 +128,21 @@ func TestRoutineLinesAreHiddenUnlessAskedFor(t *testing.T) {
 	s := newTestServer(t, Options{})
 	load := func(query string, lines []string) (logBatch, *request) {
 		r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
-		f, err := newLogFilter(r)
+		f, err := newLogFilter(t.Context(), r)
 		require.NoError(t, err)
 		for _, line := range lines {
-			f.Add("shop", time.Unix(1, 0), line)
+			f.Add(logged("shop", time.Unix(1, 0), line))
 		}
 		return take(f), r
 	}
 	batch, r := load("", routine)
 	assert.Empty(t, batch.Lines)
 	assert.Contains(t, s.render("logs-lines", loaded{r, batch}), "all routine")
+	batch, _ = load("at=1970-01-01T00:00:01Z", routine)
+	assert.Empty(t, batch.Lines)
 	batch, _ = load("", others)
 	assert.Len(t, batch.Lines, len(others))
-	for _, query := range []string{"routine=1", "q=a1", "at=1970-01-01T00:00:01Z"} {
+	for _, query := range []string{"routine=1", "q=a1", "at=1970-01-01T00:00:01Z&routine=1"} {
 		batch, _ = load(query, routine)
 		assert.Len(t, batch.Lines, len(routine), query)
 	}
@@ -158,78 +158,49 @@ func TestLinksToTraces(t *testing.T) {
 	assert.Equal(t, "traces?app=shop&page=1025-0", logLine{App: "shop", Level: logsearch.Warn, Time: time.Unix(1, 0)}.Trace().Link)
 }
 
-// twoPods is an API server in memory. It has two apps, whose sidecars have logged in turns since a time.
-type twoPods struct{ start time.Time }
-
-func (p twoPods) RoundTrip(r *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	var list corev1.PodList
-	for first, id := range []string{"even", "odd"} {
-		if strings.HasSuffix(r.URL.Path, "/pods/"+id+"-pod/log") {
-			for i := first; i < 2*logsearch.LinesAfter; i += 2 {
-				fmt.Fprintf(w, "time=%q level=info msg=\"line %d.\" app_id=%s\n", p.start.Add(time.Duration(i)*time.Second).Format(time.RFC3339), i, id)
-			}
-			log, sidecar := io.Pipe()
-			go w.Body.WriteTo(sidecar)
-			context.AfterFunc(r.Context(), func() { sidecar.Close() })
-			return &http.Response{StatusCode: http.StatusOK, Body: log}, nil
-		}
-		if _, wanted, one := strings.Cut(r.URL.Query().Get("labelSelector"), inject.LabelAppID+"="); !one || wanted == id {
-			list.Items = append(list.Items, podOf(id))
-		}
-	}
-	w.Header().Set("Content-Type", "application/json")
-	err := json.NewEncoder(w).Encode(list)
-	return w.Result(), err
-}
-
-// The first batch follows a pause in the logs. With the real clock, a busy machine could cause one.
 func TestLogsOfPods(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-		s := newTestServer(t, Options{})
-		s.source.Cluster = &kubernetes.Client{Clientset: clientset.NewForConfigOrDie(&rest.Config{Host: "http://cluster.invalid", Transport: twoPods{start}, QPS: -1})}
-		first := func(query string) (batch logBatch) {
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
-			require.NoError(t, followLog(ctx, r, func(data any) {
-				assert.Contains(t, s.render("logs-lines", loaded{r, data}), "<i>odd-pod</i>")
-				batch = data.(logBatch)
-				cancel()
-			}))
-			return batch
+	server := kubetest.New(t)
+	for _, id := range []string{"cart", "stock"} {
+		var log strings.Builder
+		for i := range logsearch.LinesAfter {
+			fmt.Fprintf(&log, "time=\"x\" level=info msg=\"line %d.\" app_id=%s\n", i, id)
 		}
-		batch := first("id=odd&q=line+11.&context=1")
-		assert.Equal(t, []string{"--", "(INFO line 9.)", "INFO [line 11.]", "(INFO line 13.)"}, shown(batch.Lines))
-
-		batch = first("at=2026-01-01T00:00:10Z")
-		require.Len(t, batch.Earlier, logsearch.LinesBefore)
-		require.Len(t, batch.Lines, logsearch.LinesAfter)
-		assert.Equal(t, logLine{App: "even", Origin: "even-pod", Time: start.Add(10 * time.Second), Before: "INFO line 10."}, batch.Lines[0])
-		assert.Equal(t, "INFO line 11.", batch.Lines[1].Before)
-	})
-}
-
-func podOf(id string) corev1.Pod {
-	return corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: id + "-pod", Namespace: "default", Labels: map[string]string{inject.LabelAppID: id},
-			Annotations: map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": id},
-		},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "daprd", Args: []string{"--app-id", id}}}},
-		Status: corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{
-			{Name: "daprd", ContainerID: id, Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
-		}},
+		server.AddCrashedPod("default", id, "KeyError: <b>"+id+"\n", log.String())
 	}
+	s := newTestServer(t, Options{})
+	var err error
+	s.source.Cluster, err = kubernetes.Connect(kubernetes.Options{Kubeconfig: server.Kubeconfig})
+	require.NoError(t, err)
+	first := func(query string) (batch logBatch) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
+		require.NoError(t, followLog(ctx, r, func(data any) {
+			page := s.render("logs-lines", loaded{r, data})
+			assert.Contains(t, page, "<i>stock-1</i>")
+			assert.NotContains(t, page, "<b>stock")
+			batch = data.(logBatch)
+			cancel()
+		}))
+		return batch
+	}
+	batch := first("id=stock&q=line+11.&context=1")
+	assert.Equal(t, []string{"--", "(INFO line 10.)", "INFO [line 11.]", "(INFO line 12.)"}, shown(batch.Lines))
+	assert.Equal(t, []string{"KeyError: <b>cart", "KeyError: <b>stock"}, shown(first("from=app").Lines), "the runs before the crashes")
+
+	batch = first("at=2026-01-01T00:00:10Z")
+	require.Len(t, batch.Earlier, source.LinesBefore)
+	require.Len(t, batch.Lines, logsearch.LinesAfter)
+	assert.Equal(t, logLine{App: "cart", Pod: "cart-1", Origin: "sidecar", Time: kubetest.LogStart.Add(10 * time.Second), Before: "INFO line 10."}, batch.Lines[0])
+	assert.Equal(t, "stock", batch.Lines[1].App)
 }
 
 func FuzzLogLine(f *testing.F) {
-	f.Add(`== DAPR == time="x" level=error msg="a \" b" trace_id=4bf92f3577b34da6a3ce929d0e0e4736`, "A \"", false)
-	f.Add("pod: \xff password=a", "\xff", true)
-	f.Fuzz(func(t *testing.T, line, search string, inCluster bool) {
-		filter := &logsearch.Filter{Search: logsearch.For(search), InCluster: inCluster}
-		filter.Add("shop", logsearch.TimeOf(line), line)
+	f.Add(`== DAPR == time="x" level=error msg="a \" b" trace_id=4bf92f3577b34da6a3ce929d0e0e4736`, "A \"")
+	f.Add("\xff password=a", "\xff")
+	f.Fuzz(func(t *testing.T, line, search string) {
+		filter := &logsearch.Filter{Search: logsearch.For(search)}
+		filter.Add(logged("shop", time.Unix(1, 0), line))
 		for _, l := range take(filter).Lines {
 			assert.Equal(t, search == "", l.Match == "")
 			if to := l.Trace(); to != nil {

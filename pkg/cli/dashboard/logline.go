@@ -2,12 +2,16 @@ package dashboard
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 )
+
+// defaultContext and maxContext count the lines before and after a match.
+const defaultContext, maxContext = 2, 20
 
 // logLine is a line with the methods that its template needs.
 type logLine logsearch.Line
@@ -28,14 +32,21 @@ func take(f *logsearch.Filter) logBatch {
 	return b
 }
 
-// newLogFilter reads the query. A time shows everything around it, so it turns the other filters off.
-func newLogFilter(r *request) (f *logsearch.Filter, err error) {
-	f = &logsearch.Filter{InCluster: r.Source.InCluster()}
-	if r.Get("at") != "" {
-		if f.Since, err = time.Parse(time.RFC3339Nano, r.Get("at")); err != nil {
+// newLogFilter reads the query.
+func newLogFilter(ctx context.Context, r *request) (f *logsearch.Filter, err error) {
+	f = new(logsearch.Filter)
+	switch {
+	case r.Get("trace") != "":
+		spans, err := r.spansOf(ctx, r.Get("trace"))
+		if err != nil {
+			return nil, err
+		}
+		f.During = logsearch.PeriodsOf(spans...)
+	case r.Get("at") != "":
+		f.Since, err = time.Parse(time.RFC3339Nano, r.Get("at"))
+		if err != nil {
 			return nil, &notice{Icon: "logs", Title: "Invalid timestamp in the URL", Text: "Use a timestamp such as 2026-01-31T12:00:00Z."}
 		}
-		return f, nil
 	}
 	var known bool
 	if f.Level, known = map[string]logsearch.Level{"": logsearch.Info, "warn": logsearch.Warn, "error": logsearch.Error}[r.Get("level")]; !known {

@@ -39,7 +39,7 @@ func TestMessagesAreMasked(t *testing.T) {
 		"sword": nil,
 	} {
 		f := &logsearch.Filter{Search: regexp.MustCompile(search)}
-		f.Add("", time.Time{}, "== DAPR == "+message)
+		f.Add(logged("", time.Time{}, "== DAPR == "+message))
 		assert.ElementsMatch(t, want, take(f).Lines, search)
 	}
 }

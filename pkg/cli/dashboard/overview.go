@@ -75,6 +75,7 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	}
 	system := attention.System{Source: r.Source, Running: running, Rows: o.Rows, Edges: edges, FailedSteps: attention.FailedSteps(r.Source), Problem: failed}
 	items, pending := system.Items()
+	attention.AddLastLines(ctx, r.Source, items)
 	if pending {
 		o.Attention.Pending = []string{"apps"}
 	}

@@ -46,6 +46,7 @@ func (s *Server) parseTemplates() {
 			t, _ := pubsubrule.ParseTarget(path) // a path of the app has no Kind
 			return t
 		},
+		"lines":   func(lines []string) string { return strings.Join(lines, "\n") },
 		"list":    func(items ...string) []string { return items },
 		"command": func(line string) template.HTML { return s.render("command", line) },
 		"badge": func(tone, label string) template.HTML {

@@ -54,9 +54,9 @@ func (r *request) With(pairs ...string) string {
 // link returns the URL of a view or action, such as link("app", "id", "shop"). It leaves out empty values.
 func link(path string, pairs ...string) string { return withValues(path, url.Values{}, pairs) }
 
-// logAt returns the URL of an app's log at a time.
+// logAt returns the URL of an app's log at a time, or with an app of "" that of all logs.
 func logAt(app string, t time.Time) string {
-	return link("app", "id", app, "at", t.Format(time.RFC3339Nano)) + "#logs"
+	return link("logs", "id", app, "at", t.Format(time.RFC3339Nano))
 }
 
 func withValues(path string, values url.Values, pairs []string) string {

@@ -56,6 +56,7 @@ type Server struct {
 	namespaces shared[[]string]
 	examined   shared[*attention.Findings]
 	faults     faultCache
+	calls      callCache
 	// states has a *namespaceState for each namespace that has had apps.
 	states sync.Map
 

@@ -35,9 +35,6 @@ const (
 	maxMessagesShown = 256 << 10
 )
 
-// The tags with which the sidecar marks the spans of workflows.
-const instanceTag, taskTag = "durabletask.task.instance_id", "durabletask.task.task_id"
-
 func (s *Server) addTraces() {
 	s.view(view{path: "traces", template: "traces", title: "Traces", icon: "traces", parts: []part{
 		{name: "traces-filters", load: func(ctx context.Context, r *request) (any, error) {
@@ -172,8 +169,8 @@ type related struct{ Icon, Label, Link string }
 // Related returns the links to what the span has touched.
 func (s *span) Related() []related {
 	app := s.Service()
-	links := []related{{"logs", "Log at this time", logAt(app, s.Begin)}}
-	if id := s.Tags[instanceTag]; id != "" {
+	links := []related{{"logs", "Log at this time", logAt("", s.Begin)}}
+	if id := s.Tags[tracetree.InstanceTag]; id != "" {
 		links = append(links, related{"workflows", "Workflow", link("workflow", "app", app, "id", id)})
 	}
 	if topic, ok := strings.CutPrefix(s.Name, "pubsub/"); ok {
@@ -305,10 +302,9 @@ func (r *request) noTraces(ctx context.Context, err error, q local.TraceQuery) e
 
 var traceID = regexp.MustCompile(`^[0-9a-f]{1,32}$`)
 
-// loadTrace opens the span that the query names by "span", or by "instance" and "task", or else the cause of a failure,
-// or else the first call of a model or a tool.
-func loadTrace(ctx context.Context, r *request) (any, error) {
-	id := strings.ToLower(strings.TrimSpace(r.Get("id")))
+// spansOf returns those of a trace. It is an error if there are none.
+func (r *request) spansOf(ctx context.Context, id string) ([]zipkin.Span, error) {
+	id = strings.ToLower(strings.TrimSpace(id))
 	missing := &notice{Icon: "traces", Title: "Invalid trace ID", Text: "A trace ID has up to 32 hexadecimal digits.", Link: "traces", Label: "Show all traces"}
 	if !traceID.MatchString(id) {
 		return nil, missing
@@ -329,9 +325,19 @@ func loadTrace(ctx context.Context, r *request) (any, error) {
 		}
 		return nil, missing
 	}
+	return spans, nil
+}
+
+// loadTrace opens the span that the query names by "span", or by "instance" and "task", or else the cause of a failure,
+// or else the first call of a model or a tool.
+func loadTrace(ctx context.Context, r *request) (any, error) {
+	spans, err := r.spansOf(ctx, r.Get("id"))
+	if err != nil {
+		return nil, err
+	}
 	t := newTrace(spans)
 	chosen := slices.IndexFunc(t.Spans, func(s *span) bool {
-		return s.ID == r.Get("span") || r.Get("task") != "" && s.Tags[taskTag] == r.Get("task") && s.Tags[instanceTag] == r.Get("instance")
+		return s.ID == r.Get("span") || r.Get("task") != "" && s.Tags[tracetree.TaskTag] == r.Get("task") && s.Tags[tracetree.InstanceTag] == r.Get("instance")
 	})
 	if chosen < 0 {
 		chosen = slices.Index(t.Spans, t.Cause)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 )
@@ -122,6 +123,8 @@ type workflowCourse struct {
 	LastFailedRun, RunOf, EventsOf string
 	// Own is the error that has left the workflow's code, or nil. It wraps the Fault of a step.
 	Own *workflows.Fault
+	// FailedCall is nil unless another app is known to have failed the call of a failed activity.
+	FailedCall *attention.FailedCall
 	// Remedy says how a failed instance can go on. RetryRefused is "", or the word for why a retry would not help.
 	Remedy       wait
 	RetryRefused string
@@ -192,6 +195,8 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 		course.AddFailures(&e)
 		app.AddCauses(ctx, &e)
 		w.Fault, w.Own = workflows.FaultOf(e, course), workflows.FaultOfWorkflow(e)
+		e.TraceID = course.TraceID
+		w.FailedCall = r.server.calls.latest(ctx, r, e)
 		course.AddRetries(e.Retries)
 		w.Remedy = r.waitOf(workflowapi.Wait{Remedy: e.Remedy}, app.ID)
 		w.RetryRefused = e.RetryRefused

@@ -6,9 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"html"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -25,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubetest"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/logsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/redact"
@@ -289,27 +287,19 @@ func TestASilentSourceGivesAnErrorAndIsTriedAgain(t *testing.T) {
 	})
 }
 
-// connectToPod returns a client of a cluster whose only sidecar has this log.
+// connectToPod returns a client of a cluster whose only sidecar has this log. Its app has crashed.
 func connectToPod(t *testing.T, o Options, log string) client {
 	t.Helper()
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/api/v1/namespaces/shop/pods/cart-1/log" {
-			io.WriteString(w, log)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		io.WriteString(w, `{"items":[{"metadata":{"namespace":"shop","name":"cart-1","annotations":{"dapr.io/enabled":"true"}},
-			"spec":{"containers":[{"name":"daprd","args":["--app-id","cart"]}]},"status":{"phase":"Running","containerStatuses":[{"name":"daprd","ready":true}]}}]}`)
-	}))
-	t.Cleanup(api.Close)
+	server := kubetest.New(t)
+	server.AddCrashedPod("shop", "cart", "KeyError: 'rate'\n", log)
 	return connect(t, o, func(context.Context) (source.Source, error) {
-		return source.Source{Namespace: "shop", Cluster: &kubernetes.Client{Clientset: clientset.NewForConfigOrDie(&rest.Config{Host: api.URL, QPS: -1})}}, nil
+		return source.Source{Namespace: "shop", Cluster: &kubernetes.Client{Clientset: clientset.NewForConfigOrDie(&rest.Config{Host: server.URL, QPS: -1})}}, nil
 	})
 }
 
 func TestASearchOfLogsFindsNoSecret(t *testing.T) {
 	c := connectToPod(t, Options{Env: []string{"A_TOKEN=S3CRET-variable"}}, `{"msg": "sent", "credentials": {"a": "S3CRET"}}`+"\n"+`{"order": 17}`+"\n"+
-		"long"+strings.Repeat(" ", logsearch.MaxLine-len("cart-1: longS3CRET-var"))+"S3CRET-variable\n")
+		"long"+strings.Repeat(" ", logsearch.MaxLine-len("== DAPR == longS3CRET-var"))+"S3CRET-variable\n")
 	assert.Contains(t, c.call("logs", "contains", "S3C"), "No lines match")
 	assert.NotContains(t, c.call("logs", "contains", "long"), "S3C")
 	assert.Contains(t, c.call("logs", "contains", `"order": 17`), `{\"order\": 17}`)
@@ -326,9 +316,9 @@ func TestLogsOfPods(t *testing.T) {
 	}
 	fmt.Fprintf(&log, "time=\"2026-01-01T00:01:00Z\" level=error msg=\"open redis://me:S3CRET@db\" more=%s\n", strings.Repeat("x", 100_000))
 	c := connectToPod(t, Options{}, log.String())
-	assert.Regexp(t, `<data>\n{"context":"in-cluster","namespace":"shop"}\n.*"app":"cart","from":"cart-1","text":"INFO line 11\."(?s:.*)"ERROR open redis://me:\*\*\*@db more=x+…"}\n</data>\n.*skip=50`, c.call("logs"))
+	assert.Regexp(t, `<data>\n{"context":"in-cluster","namespace":"shop"}\n.*"app":"cart","pod":"cart-1","from":"sidecar","text":"INFO line 11\."(?s:.*)"ERROR open redis://me:\*\*\*@db more=x+…"}\n</data>\n.*skip=50`, c.call("logs"))
 	assert.Regexp(t, `line 10\."}\n</data>\nNext`, c.call("logs", "app", "cart", "skip", 50))
 	assert.Regexp(t, `<data>\n.*\n.*line 25\.`, c.call("logs", "at", "2026-01-01T00:00:30Z"))
 	assert.Contains(t, c.call("logs", "contains", "S3C"), "No lines match")
-	assert.Contains(t, c.call("logs", "from", "app"), "kubectl logs")
+	assert.Contains(t, c.call("logs", "from", "app"), `"pod":"cart-1","from":"app","text":"KeyError: 'rate'"`)
 }

@@ -75,7 +75,7 @@ func needsAttention(ctx context.Context, c *call, in paged) (response, error) {
 	}
 	list(&a, items, in.Skip, func(i attention.Item) any {
 		severity := map[string]string{"bad": "error", "warn": "warning"}[i.Tone]
-		return object{"severity", severity, "problem", i.Title, "note", i.Text, "details", detailsAt(i, s), "command", i.Command(c.Source)}
+		return object{"severity", severity, "problem", i.Title, "note", i.Text, "lastLines", i.Lines, "details", detailsAt(i, s), "command", i.Command(c.Source)}
 	})
 	return a, nil
 }

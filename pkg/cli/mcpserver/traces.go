@@ -66,7 +66,7 @@ func listTraces(ctx context.Context, c *call, in tracesInput) (a response, err e
 		end := slices.MaxFunc(nodes, func(a, b *tracetree.Node) int { return a.End.Compare(b.End) }).End
 		item := object{"id", first.TraceID, "time", first.Begin, "app", first.Service(), "call", tracetree.Title(first.Span), "took", end.Sub(first.Begin).String(), "spans", len(nodes)}
 		if cause != nil {
-			item = append(item, "failedApp", cause.Service(), "failedCall", tracetree.Title(cause.Span), "error", spanError(cause))
+			item = append(item, "failedApp", cause.Service(), "failedCall", tracetree.Title(cause.Span), "error", cause.Failure())
 		}
 		return item
 	})
@@ -77,28 +77,30 @@ func listTraces(ctx context.Context, c *call, in tracesInput) (a response, err e
 	return a, nil
 }
 
-func spanError(n *tracetree.Node) string {
-	if !n.Failed {
-		return ""
-	}
-	return cmp.Or(n.Tags[zipkin.ErrorTag], "failed")
-}
-
-func readTrace(ctx context.Context, c *call, in tracesInput) (response, error) {
-	id := strings.ToLower(in.ID)
+// spansOf returns those of a trace. It is an error if there are none.
+func (c *call) spansOf(ctx context.Context, id string) ([]zipkin.Span, error) {
+	id = strings.ToLower(id)
 	if !traceID.MatchString(id) {
-		return response{}, usage("id must be a trace ID of up to 32 hexadecimal digits")
+		return nil, usage("id must be a trace ID of up to 32 hexadecimal digits")
 	}
 	spans, err := c.Place().Trace(ctx, id)
 	if errors.As(err, new(*source.ForeignTraceError)) {
-		return response{}, err
+		return nil, err
 	}
 	if len(spans) == 0 {
-		return response{}, errors.Join(errors.New("the trace was not found: spans arrive a few seconds after their request, if they are sampled"), err)
+		return nil, errors.Join(errors.New("the trace was not found: spans arrive a few seconds after their request, if they are sampled"), err)
+	}
+	return spans, nil
+}
+
+func readTrace(ctx context.Context, c *call, in tracesInput) (response, error) {
+	spans, err := c.spansOf(ctx, in.ID)
+	if err != nil {
+		return response{}, err
 	}
 	nodes, cause := tracetree.Of(spans)
 	describe := func(n *tracetree.Node) any {
-		item := object{"span", n.ID, "depth", n.Depth, "time", n.Begin, "app", n.Service(), "call", tracetree.Title(n.Span), "took", n.End.Sub(n.Begin).String(), "error", spanError(n)}
+		item := object{"span", n.ID, "depth", n.Depth, "time", n.Begin, "app", n.Service(), "call", tracetree.Title(n.Span), "took", n.End.Sub(n.Begin).String(), "error", n.Failure()}
 		if call := tracetree.CallOf(n.Span); call != nil {
 			item = append(item, "usage", call.Usage())
 		}
@@ -106,11 +108,11 @@ func readTrace(ctx context.Context, c *call, in tracesInput) (response, error) {
 	}
 	a := response{
 		title: "A trace with " + quantity.Count(len(nodes), "span") + ", each below its caller.", size: 2 * pageSize, whole: "Give span.",
-		next: `Give span for its attributes, or pass its app and time to "logs" as app and at.`,
+		next: `Give span for its attributes, or pass id to "logs" as trace.`,
 	}
 	if in.Span == "" {
 		if cause != nil {
-			a.about = []any{object{"firstFailure", cause.ID, "app", cause.Service(), "call", tracetree.Title(cause.Span), "time", cause.Begin, "error", spanError(cause)}}
+			a.about = []any{object{"firstFailure", cause.ID, "app", cause.Service(), "call", tracetree.Title(cause.Span), "time", cause.Begin, "error", cause.Failure()}}
 		}
 		list(&a, nodes, in.Skip, describe)
 		return a, nil

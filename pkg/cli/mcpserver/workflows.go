@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
 )
@@ -104,6 +105,12 @@ func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInpu
 		next: "Give history=true for all events. After a fix, " + c.change("steer_workflow", "dapr workflow") + " can do what a remedy says.",
 	}
 	var items []any
+	if call := attention.FindFailedCall(ctx, c.Source, e); call != nil {
+		a.about = append(a.about, object{
+			"failedCallOf", call.Activity, "calledApp", call.AppID, "call", call.Call, "error", call.Error, "time", call.Time, "itsLog", call.Lines,
+			"details", details("logs", "trace", e.TraceID),
+		})
+	}
 	for _, step := range e.FailedSteps {
 		for cause := &step; cause != nil; cause = cause.Cause {
 			items = append(items, object{

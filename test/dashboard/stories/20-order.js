@@ -79,7 +79,7 @@ export default async ({ page, open, follow, done, check, dapr, until }) => {
   await page.locator(".lane", { hasText: "Workflow order" }).last().waitFor();
   if (process.env.SHOTS) await check("trace");
   await follow(page.getByRole("link", { name: "Log at this time" }));
-  await page.getByRole("heading", { name: "shop", level: 1 }).waitFor();
+  await page.getByRole("heading", { name: "Logs", level: 1 }).waitFor();
   await page.locator(".log .moment").waitFor();
 
   await open("traces");

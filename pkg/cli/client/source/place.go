@@ -30,6 +30,9 @@ type Place interface {
 	Sleeping(ctx context.Context, runs func(id string) bool) []scaledtozero.App
 	// AppsWithLogs returns the apps that have a log, which on this machine includes stopped ones.
 	AppsWithLogs(ctx context.Context) ([]string, error)
+	// ReadLogs passes the lines of apps and their sidecars to visit, which several goroutines may call. The lines of one log
+	// come in their order. An error may concern only some of the logs.
+	ReadLogs(ctx context.Context, q LogQuery, visit func(LogLine)) error
 
 	// Traces returns the spans of the newest traces. A cluster's come from its project's trace store, or from its Zipkin.
 	// On this machine, a trace that names no namespace is in all of them, and the namespace "" has all traces.

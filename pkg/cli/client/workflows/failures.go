@@ -68,13 +68,14 @@ func (c Course) AddFailures(e *workflowapi.Explanation) {
 }
 
 // failedSteps returns the steps whose last result is a failure: the fatal one, then the others, the latest first.
-// hidden has the failures of which the sidecar knows more than the history shows.
+// hidden has the failures of which the sidecar knows more than the history shows. Their steps get its count of attempts.
 func (c Course) failedSteps(hidden []workflowapi.FailedStep) (failed []workflowapi.FailedStep) {
 	for _, s := range c.Steps {
 		attempts := s.Attempts
 		if i := slices.IndexFunc(hidden, func(h workflowapi.FailedStep) bool { return h.Kind == s.Kind && h.EventID == s.Last().EventID }); i >= 0 {
 			step := hidden[i]
 			step.Attempts += len(attempts) - 1
+			s.counted = step.Attempts
 			failed = append(failed, step)
 			continue
 		}

@@ -47,6 +47,9 @@ type Step struct {
 	Due time.Time
 	// Attempts is not empty. A task that repeats a failed one, with the same name and input, is its next attempt.
 	Attempts []*Attempt
+
+	// counted is the number of attempts if the sidecar knows of more than the history has, and otherwise 0.
+	counted int
 }
 
 // Attempt is one run of a task.
@@ -71,6 +74,9 @@ type Attempt struct {
 
 // Last returns the latest attempt.
 func (s *Step) Last() *Attempt { return s.Attempts[len(s.Attempts)-1] }
+
+// Count returns the number of attempts. After Course.AddFailures, that of a failed step includes those of activityRetries.
+func (s *Step) Count() int { return max(len(s.Attempts), s.counted) }
 
 // Course returns the steps of an instance.
 func (a *App) Course(ctx context.Context, id string) (Course, error) {

@@ -26,6 +26,8 @@ const (
 	defaultContainer = "kubectl.kubernetes.io/default-container"
 	// parallelLogs is the number of logs whose past lines are read at a time.
 	parallelLogs = 8
+	// logsInMemory is the number of logs that are read before their lines are cut to the tail.
+	logsInMemory = 32
 )
 
 // AppLogs reads the logs of all pods of some apps: those of the apps' containers and of their sidecars, each with the
@@ -55,6 +57,14 @@ type LogLine struct {
 	// Time is when the node has received the line.
 	Time time.Time
 	Text string
+}
+
+// Prefixed returns the text with the prefix that its program has in the logs of "dapr run".
+func (l LogLine) Prefixed() string {
+	if l.OfSidecar {
+		return "== DAPR == " + l.Text
+	}
+	return "== APP == " + l.Text
 }
 
 // FindAppLogs finds the pods of apps. An app may have none.
@@ -159,6 +169,17 @@ func (l *AppLogs) Past(ctx context.Context) (all []LogLine, err error) {
 	for i := range l.pods {
 		runs = append(runs, l.runsOf(&l.pods[i])...)
 	}
+	for some := range slices.Chunk(runs, logsInMemory) {
+		lines, unread := l.readPast(ctx, some)
+		err = errors.Join(err, unread)
+		all = append(all, lines...)
+		slices.SortStableFunc(all, func(a, b LogLine) int { return a.Time.Compare(b.Time) })
+		all = lastOfEachApp(all, l.Tail)
+	}
+	return all, err
+}
+
+func (l *AppLogs) readPast(ctx context.Context, runs []containerRun) ([]LogLine, error) {
 	logs := make([][]LogLine, len(runs))
 	errs := make([]error, len(runs))
 	var reading errgroup.Group
@@ -170,9 +191,7 @@ func (l *AppLogs) Past(ctx context.Context) (all []LogLine, err error) {
 		})
 	}
 	_ = reading.Wait() // errs has the failures.
-	all = slices.Concat(logs...)
-	slices.SortStableFunc(all, func(a, b LogLine) int { return a.Time.Compare(b.Time) })
-	return lastOfEachApp(all, l.Tail), errors.Join(errs...)
+	return slices.Concat(logs...), errors.Join(errs...)
 }
 
 func lastOfEachApp(lines []LogLine, tail int) []LogLine {

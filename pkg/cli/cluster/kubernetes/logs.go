@@ -29,6 +29,11 @@ func (c *Client) SidecarLogs(ctx context.Context, app App, out io.Writer, o LogO
 	return c.Logs(ctx, app, sidecarName, out, o)
 }
 
+// LogBefore copies the last lines of the run that has ended with an exit to out.
+func (c *Client) LogBefore(ctx context.Context, e Exit, out io.Writer, tail int) error {
+	return c.Logs(ctx, App{Namespace: e.Namespace, Pod: e.Pod}, e.Container, out, LogOptions{Tail: tail, Previous: e.isPrevious})
+}
+
 // Logs copies the log of a container in an app's pod to out.
 func (c *Client) Logs(ctx context.Context, app App, container string, out io.Writer, o LogOptions) error {
 	options := &corev1.PodLogOptions{Container: container, Follow: o.Follow, Previous: o.Previous, Timestamps: o.Timestamps}

@@ -4,7 +4,6 @@ package kubetest
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -31,7 +30,7 @@ type Server struct {
 	// Applied is called for every applied object. With add it can create more objects,
 	// such as pods.
 	Applied func(o *unstructured.Unstructured, add func(path string, o *unstructured.Unstructured))
-	// Log is the log of every pod. It can be followed without an end.
+	// Log is the log of every pod but those of AddCrashedPod. It can be followed without an end.
 	Log string
 	// ID is the UID of the namespace kube-system. If it is "", the user may not read that namespace.
 	ID string
@@ -45,6 +44,7 @@ type Server struct {
 	// going holds the deleted objects that are returned once more, like pods that take
 	// time to end.
 	going map[string]bool
+	logs  map[containerRun]string
 }
 
 // kinds lists the resources of each API version.
@@ -59,6 +59,7 @@ var kinds = map[string][]metav1.APIResource{
 func New(t *testing.T, paths ...string) *Server {
 	t.Helper()
 	s := &Server{t: t, objects: make(map[string]*unstructured.Unstructured), going: make(map[string]bool)}
+	s.logs = make(map[containerRun]string)
 	for _, path := range paths {
 		o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Any"}}
 		o.SetName(path[strings.LastIndex(path, "/")+1:])
@@ -112,9 +113,7 @@ func (s *Server) Remove(path string) {
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.Requests.Add(1)
 	if strings.HasSuffix(r.URL.Path, "/log") {
-		_, _ = io.WriteString(w, s.Log)
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
+		s.serveLog(w, r)
 		return
 	}
 	s.mu.Lock()

@@ -126,6 +126,9 @@ func awaitStarts(ctx context.Context, check func(context.Context) []doctor.Findi
 
 func findingOf(item attention.Item, src source.Source) doctor.Finding {
 	f := doctor.Finding{Check: attentionCheck, Level: doctor.Warning, Found: item.Title, Why: secrettext.Mask(item.Text), Fix: item.Command(src)}
+	for _, line := range item.Lines {
+		f.Lines = append(f.Lines, secrettext.Mask(line))
+	}
 	if item.Unknown { // the user may only lack a token or a right
 		f.Level = doctor.Info
 		f.NotChecked = item.Unread

@@ -200,7 +200,7 @@ func (opts *doctorOptions) show(r report) error {
 		opts.line(cmdutil.Success, "%s: %s", done.Check, done.Done)
 	}
 	for _, f := range r.Findings {
-		opts.line(kinds[f.Level], "%s: %s%s%s", f.Check, opts.joined(f.Found), opts.more("", f.Why), opts.more("fix: ", f.Fix))
+		opts.line(kinds[f.Level], "%s: %s%s%s%s", f.Check, opts.joined(f.Found), opts.more("", f.Why), opts.quoted(f.Lines), opts.more("fix: ", f.Fix))
 	}
 	opts.line(verdict(r.Summary), "%s%s", sentence(r.Summary, opts.fix), notChecked(r.Findings))
 	return nil
@@ -235,6 +235,14 @@ func (opts *doctorOptions) more(label, text string) printable.Lines {
 		return printable.Lines("; " + label + text)
 	}
 	return printable.Lines("\n      " + label + printable.Line(text))
+}
+
+// quoted returns the lines of an app's log, which continue a status line.
+func (opts *doctorOptions) quoted(lines []string) (text printable.Lines) {
+	for _, line := range lines {
+		text += opts.more("| ", strings.ReplaceAll(line, "\t", "    "))
+	}
+	return text
 }
 
 func verdict(s doctor.Summary) cmdutil.Status {

@@ -66,14 +66,14 @@ func (opts *logsOptions) showPods(ctx context.Context, found *kubernetes.AppLogs
 
 // printPodLine prints a line as those of this machine, after the name of its pod.
 func (opts *logsOptions) printPodLine(line kubernetes.LogLine) error {
-	source, prefix := "app", "== APP == "
+	source := "app"
 	if line.OfSidecar {
-		source, prefix = "sidecar", "== DAPR == "
+		source = "sidecar"
 	}
 	if opts.json != nil {
 		return opts.json.encode(logsearch.Entry{App: line.App, Source: source, Pod: line.Pod, Time: line.Time}, line.Text)
 	}
-	text := prefix + line.Text + "\n"
+	text := line.Prefixed() + "\n"
 	if opts.IOStreams.IsStdoutTTY() {
 		text = logsearch.Shorten(text)
 	}

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/workflows"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/protocol/workflowapi"
 	"github.com/hyperdapr/dapr/pkg/text/printable"
 )
@@ -25,13 +27,14 @@ event, an activity, a child, or a worker with the right code. For an instance th
 ended, show its output, or why it has failed and whether a retry would continue it. Show each
 activity or child whose last attempt has failed, with its error and stack trace, the earlier
 retries, and the events that no step has consumed. If the instance is traced, show the ID
-for "dapr trace". --output json has long values in full.`,
+for "dapr trace", and what another app has printed while it failed an activity's call.
+--output json has long values in full.`,
 		Example: `  dapr workflow explain a1
   dapr workflow explain a1 --kubernetes --app-id shop --output json`,
 		Args: cmdutil.ArgsAsInUse(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
-				e, err := app.Explain(cmd.Context(), args[0])
+				e, err := opts.explain(cmd.Context(), app, args[0])
 				if err != nil {
 					return err
 				}
@@ -45,6 +48,24 @@ for "dapr trace". --output json has long values in full.`,
 	}
 	cmdutil.OutputFlag(cmd, &output, "", "json", "yaml")
 	return cmd
+}
+
+// explained is an explanation with what the instance's trace and the logs add to it.
+type explained struct {
+	workflowapi.Explanation
+	FailedCall *attention.FailedCall `json:"failedCall,omitempty"`
+}
+
+func (opts *options) explain(ctx context.Context, app *workflows.App, id string) (explained, error) {
+	e, err := app.Explain(ctx, id)
+	if err != nil {
+		return explained{}, err
+	}
+	src, err := opts.Source(opts.namespace)
+	if err != nil {
+		return explained{}, err
+	}
+	return explained{e, attention.FindFailedCall(ctx, src, e)}, nil
 }
 
 // sameApp returns the flags with which cmd has chosen its app, each with a space after it.
@@ -70,7 +91,7 @@ func (opts *options) sameApp(cmd *cobra.Command) string {
 }
 
 // explanation adds appFlags to the commands that the sidecar suggests, so that they reach the same app.
-func (opts *options) explanation(e workflowapi.Explanation, appFlags string) string {
+func (opts *options) explanation(e explained, appFlags string) string {
 	var b strings.Builder
 	field := func(name, value string) {
 		if value != "" {
@@ -117,6 +138,13 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 	}
 	if e.MoreFailedSteps > 0 {
 		fmt.Fprintf(&b, "\n%d more steps have failed; \"dapr workflow history\" shows all tasks.\n", e.MoreFailedSteps)
+	}
+	if call := e.FailedCall; call != nil {
+		b.WriteString("\n")
+		field("Failed call", "from the activity "+call.Activity+" to the app "+call.AppID+" ("+call.Call+")")
+		field("  time", opts.moment(call.Time))
+		field("  error", call.Error)
+		writeLines(&b, "  its log:", call.Lines)
 	}
 	if e.MoreRetries > 0 {
 		fmt.Fprintf(&b, "\n%d earlier retries are not shown.\n", e.MoreRetries)
@@ -198,7 +226,10 @@ func writeStack(b *strings.Builder, stack string) {
 	if extra := len(lines) - maxStackLines; extra > 1 {
 		lines = slices.Replace(lines, maxStackLines/2, maxStackLines/2+extra, fmt.Sprintf("… %d more lines", extra))
 	}
-	title := "  stack:"
+	writeLines(b, "  stack:", lines)
+}
+
+func writeLines(b *strings.Builder, title string, lines []string) {
 	for _, line := range lines {
 		fmt.Fprintf(b, "%-15s%s\n", title, printable.Line(strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "    ")))
 		title = ""

@@ -36,7 +36,7 @@ func (opts *options) awaitResult(cmd *cobra.Command, app *workflows.App, id, out
 	case cmdutil.IsData(output):
 		err = cmdutil.WriteData(streams.Out, output, i)
 	case i.Status != "COMPLETED":
-		if e, err := app.Explain(ctx, id); err == nil && !opts.Status.IsJSON() {
+		if e, err := opts.explain(ctx, app, id); err == nil && !opts.Status.IsJSON() {
 			fmt.Fprint(streams.ErrOut, opts.explanation(e, opts.sameApp(cmd)))
 		}
 	case i.Output != nil && streams.IsStdoutTTY():

@@ -28,6 +28,8 @@ type Finding struct {
 	Found string `json:"found"`
 	// Why describes the effect, if it is not obvious.
 	Why string `json:"why,omitempty"`
+	// Lines are the last lines of an app that has crashed.
+	Lines []string `json:"lines,omitempty"`
 	// Fix is a command to run or a change to make.
 	Fix string `json:"fix,omitempty"`
 	// Fixable tells that doctor.Repair can make the fix.

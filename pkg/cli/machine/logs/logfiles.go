@@ -24,6 +24,9 @@ type Files struct {
 
 const logTime = "20060102150405"
 
+// ExitNote begins the line with which a run notes its app's exit in Files.Both, after the sidecar's prefix. The exit code follows.
+const ExitNote = "The app exited with code "
+
 // inFileName escapes the characters of an app id that Windows does not allow in the name of a file.
 var inFileName = strings.NewReplacer("*", "%2a", ":", "%3a", `"`, "%22", "<", "%3c", ">", "%3e")
 

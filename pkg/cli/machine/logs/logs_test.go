@@ -109,9 +109,7 @@ func TestEachProjectHasItsOwnLogs(t *testing.T) {
 		var got bytes.Buffer
 		require.NoError(t, Show(t.Context(), own, &got, ShowOptions{AppID: "shop", Tail: -1}))
 		require.Equal(t, namespace+"\n", got.String())
-		earlier, _, err := LinesAt(own, "shop", time.Now().Add(time.Hour), 1, 1)
-		require.NoError(t, err)
-		require.Equal(t, []string{namespace}, firstWords(earlier))
+		require.Equal(t, []string{namespace}, wordsFrom(t, own, time.Now().Add(time.Hour)))
 		ids, err := AppsWithLogs(own)
 		require.NoError(t, err)
 		require.Equal(t, []string{"shop"}, ids)

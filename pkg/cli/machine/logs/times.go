@@ -3,7 +3,6 @@ package logs
 import (
 	"bufio"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,8 +10,6 @@ import (
 	"sort"
 	"strings"
 	"time"
-
-	"github.com/hyperdapr/dapr/pkg/cli/layout"
 )
 
 // The lines of an app have no time, so the merged log has a file of marks beside it. A mark is a time in Unix
@@ -92,41 +89,6 @@ func (m *markReader) close() {
 	if m.file != nil {
 		_ = m.file.Close() // it has only read
 	}
-}
-
-// LinesAt returns the lines that an app and its sidecar have printed around a time: at most before and after of
-// them. It reads the run that was the latest then.
-func LinesAt(l layout.Layout, appID string, at time.Time, before, after int) (earlier, later []Line, err error) {
-	path, offset := findTime(l.Logs(), ownerName(l, appID), at)
-	if path == "" {
-		return nil, nil, fmt.Errorf("app %s has no log of that time", appID)
-	}
-	f, err := os.OpenInRoot(filepath.Dir(path), filepath.Base(path))
-	if err != nil {
-		return nil, nil, fmt.Errorf("open log: %w", err)
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, nil, fmt.Errorf("open log: %w", err)
-	}
-	if offset < 0 || offset > info.Size() {
-		offset = info.Size()
-	}
-	head := io.NewSectionReader(f, 0, offset)
-	if _, err := seekTail(head, before); err != nil {
-		return nil, nil, fmt.Errorf("read log %s: %w", path, err)
-	}
-	from, _ := head.Seek(0, io.SeekCurrent) // it cannot fail
-	_, err = readLines(f, path, from, func(line Line) bool {
-		if from < offset {
-			earlier, from = append(earlier, line), from+int64(len(line.Text))+1
-		} else if len(later) < after {
-			later = append(later, line)
-		}
-		return from < offset || len(later) < after
-	})
-	return earlier, later, err
 }
 
 // findTime returns the last file that has begun before a time, or "". offset is -1 if it has no later line.

@@ -32,22 +32,22 @@ func TestAt(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, "1.4 long\n1.5 long\n", string(text), "the log itself has no marks")
 
-		for after, want := range map[time.Duration][2][]string{
-			0:                       {nil, []string{"0.0", "0.1"}},
-			1500 * time.Millisecond: {[]string{"0.1"}, []string{"0.2", "0.3"}},
-			3500 * time.Millisecond: {[]string{"0.3"}, nil},
-			5 * time.Second:         {[]string{"0.4"}, []string{"0.5"}},
-			7010 * time.Millisecond: {[]string{"1.0"}, []string{"1.1", "1.2"}},
-			time.Hour:               {[]string{"1.5"}, nil},
+		for after, want := range map[time.Duration][]string{
+			0:                       {"0.0", "0.1", "0.2"},
+			1500 * time.Millisecond: {"0.1", "0.2", "0.3"},
+			3500 * time.Millisecond: {"0.3", "0.4", "0.5"},
+			5 * time.Second:         {"0.4", "0.5", "1.0"},
+			7010 * time.Millisecond: {"1.0", "1.1", "1.2"},
+			time.Hour:               {"1.5"},
 		} {
-			earlier, later, err := LinesAt(l, "shop", start.Add(after), 1, 2)
-			require.NoError(t, err)
-			assert.Equal(t, want, [2][]string{firstWords(earlier), firstWords(later)}, after)
+			assert.Equal(t, want, wordsFrom(t, l, start.Add(after)), after)
 		}
-		_, _, err = LinesAt(l, "shop", start.Add(-time.Second), 1, 2)
-		require.EqualError(t, err, "app shop has no log of that time")
-		_, _, err = LinesAt(l, "sho", start, 1, 2)
-		require.Error(t, err)
+		require.EqualError(t, ReadFrom(l, "shop", start.Add(-time.Second), 1, nil), "app shop has no log of that time")
+		require.Error(t, ReadFrom(l, "sho", start, 1, nil))
+
+		earlier, err := EarlierLines(l, "shop", 3)
+		require.NoError(t, err)
+		assert.Equal(t, []string{"0.3", "0.4", "0.5"}, firstWords(earlier))
 		assert.Regexp(t, logName, last+olderSuffix+timesSuffix, "the marks are removed with their run")
 	})
 }
@@ -57,4 +57,15 @@ func firstWords(lines []Line) (words []string) {
 		words = append(words, strings.Fields(line.Text)[0])
 	}
 	return words
+}
+
+// wordsFrom returns the first words of three lines of the app shop, from the one before a time on.
+func wordsFrom(t *testing.T, l layout.Layout, at time.Time) []string {
+	t.Helper()
+	var lines []Line
+	require.NoError(t, ReadFrom(l, "shop", at, 1, func(line Line) bool {
+		lines = append(lines, line)
+		return len(lines) < 3
+	}))
+	return firstWords(lines)
 }

@@ -107,7 +107,7 @@ func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan 
 // noteExit tells the user, the log and the registry that the app has exited, and when it restarts.
 func (r *run) noteExit(code int, when string) {
 	text := fmt.Sprintf("app exited with code %d and starts again %s", code, when)
-	fmt.Fprintf(r.logs.Both, "%sThe %s\n", r.sidecarPrefix, text)
+	fmt.Fprintf(r.logs.Both, "%s%s%d and starts again %s\n", r.sidecarPrefix, logs.ExitNote, code, when)
 	delete(r.record, instances.KeyAppPID)
 	r.record[instances.KeyAppExitCode] = strconv.Itoa(code)
 	r.register(instances.KeyAppLog, r.logs.App)

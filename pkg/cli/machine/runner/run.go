@@ -603,7 +603,7 @@ func (r *run) appResult(requested bool, endErr error) result {
 		code = 0
 	}
 	if code != 0 { // "dapr logs" shows it, also if the app ran in the background
-		fmt.Fprintf(r.logs.Both, "%sThe app exited with code %d\n", r.sidecarPrefix, code)
+		fmt.Fprintf(r.logs.Both, "%s%s%d\n", r.sidecarPrefix, logs.ExitNote, code)
 	}
 	return result{code: code, err: endErr, complete: true, killed: killed}
 }

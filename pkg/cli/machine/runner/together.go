@@ -18,6 +18,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/goroutine"
 )
 
+// dashboardDelay is how long the dashboard's URL waits for the apps, after whose start it is printed. The dashboard shows why one
+// never starts.
+const dashboardDelay = 3 * time.Second
+
 // announcer prints the status lines of apps. Scripts read them, and they differ between a single app and a run file.
 // The goroutines of several apps call it concurrently.
 type announcer interface {
@@ -55,6 +59,8 @@ type together struct {
 	// endPreparation withdraws the note of each app that it waits for its steps. The note lasts until the app has a sidecar
 	// or another note, so that "dapr doctor" never finds a run without apps.
 	endPreparation []func()
+	// dashboardTimer announces the dashboard, unless all apps are up by then. It is nil without a dashboard.
+	dashboardTimer *time.Timer
 }
 
 // member is one start of one app.
@@ -122,6 +128,10 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	forgetCrashes(apps)
 	t.keys = make(chan struct{}, 2)
 	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
+	if t.Dashboard != "" {
+		t.dashboardTimer = time.AfterFunc(dashboardDelay, t.announceDashboard)
+		defer t.dashboardTimer.Stop()
+	}
 	for i := range apps {
 		t.endPreparation = append(t.endPreparation, t.announceSteps(&apps[i]))
 		defer t.endPreparation[i]()
@@ -298,11 +308,16 @@ func (t *together) noteUp(m *member, r *run) {
 	}
 	switch {
 	case last && t.Dashboard != "":
-		r.say(r.Report.Info, "The dashboard is at %s", t.Dashboard)
+		t.dashboardTimer.Stop()
+		t.announceDashboard()
 	case last && r.join == nil:
 		r.say(r.Report.Info, "To see apps, traces, events and state in a browser: dapr dashboard")
 	}
 	t.announcer.up(r, last)
+}
+
+func (t *together) announceDashboard() {
+	t.console.Say(t.Report.Info, "The dashboard is at %s", t.Dashboard)
 }
 
 // announceURLs prints where the apps that have a port can be called.

@@ -35,6 +35,10 @@ type Item struct {
 	NoSuchApp bool
 	// Callee is the app whose log explains failing calls. It is "" if they reach no app of the namespace.
 	Callee string
+	// Lines are the last lines of an app that has crashed, after AddLastLines.
+	Lines []string
+	// crash is the state of the app if it has crashed on this machine.
+	crash State
 	// exit is that of the container whose log explains the item, or zero.
 	exit kubernetes.Exit
 }
@@ -77,6 +81,9 @@ func OfApps(rows []App) (found []Item, pending bool) {
 		}
 		c := Item{Tone: row.Health.Tone(), Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label()), Text: row.Health.Why, Place: place("app", "id", row.ID)}
 		c.exit = row.exit()
+		if row.Health.hasCrashed() {
+			c.crash = row.Health.State
+		}
 		if row.Startable {
 			c.Start = row.ID
 		}

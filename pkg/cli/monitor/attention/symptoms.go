@@ -24,7 +24,12 @@ func (a App) symptoms() (all []symptom.Symptom) {
 		if sidecar.Report == nil {
 			continue
 		}
+		hasCrashed := HealthOf(sidecar).hasCrashed()
 		for _, s := range sidecar.Report.Symptoms {
+			isOutage := s.Kind == symptom.AppDown && (s.Reason == "down" || s.Reason == "unhealthy")
+			if hasCrashed && isOutage { // The item of the crash says more.
+				continue
+			}
 			i := slices.IndexFunc(all, func(other symptom.Symptom) bool { return other.Subject == s.Subject })
 			if i < 0 {
 				all = append(all, s)

@@ -68,7 +68,7 @@ func (s System) Items() (found []Item, pending bool) {
 	return found, pending
 }
 
-// List is Items with those of Surveys, sorted.
+// List is Items with their last lines and with those of Surveys, sorted.
 func (s System) List(ctx context.Context, src source.Source) (found []Item, pending bool) {
 	var surveyed [len(Surveys)][]Item
 	var group panics.Group
@@ -80,6 +80,7 @@ func (s System) List(ctx context.Context, src source.Source) (found []Item, pend
 	}
 	_ = group.Wait() // none fails
 	found, pending = s.Items()
+	AddLastLines(ctx, src, found)
 	found = append(found, slices.Concat(surveyed[:]...)...)
 	Sort(found)
 	return found, pending

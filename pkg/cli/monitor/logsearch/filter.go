@@ -1,24 +1,22 @@
-// Package logsearch merges and filters the logs of apps and sidecars, for the dashboard and for "dapr mcp".
+// Package logsearch merges and filters the logs of apps and sidecars, and finds the lines that explain a failure.
 package logsearch
 
 import (
 	"cmp"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
 
 const (
 	// MaxBatch is the number of log lines that a Batch has.
 	MaxBatch = 1000
-	// LinesBefore is the number of lines that are shown before a given time.
-	LinesBefore = 5
-	// LinesAfter is the number of lines that are shown from that time on.
+	// LinesAfter is the number of lines that are shown from a given time on.
 	LinesAfter = 500
 	// momentSlack moves that time back, because a line's time is not exact.
 	momentSlack = 21 * time.Millisecond
@@ -42,18 +40,19 @@ type Filter struct {
 	Search  *regexp.Regexp
 	Context int
 	// Origin is "app", "sidecar", or "" for both. Level is the lowest that is kept.
-	Origin    string
-	Level     Level
-	InCluster bool
+	Origin string
+	Level  Level
 	// HideRoutine leaves out the lines that each healthy workflow causes.
 	HideRoutine bool
 	// Since, unless it is zero, keeps the lines around that time instead of the last ones.
 	Since time.Time
+	// During, unless it is nil, keeps only the lines of a trace. It cannot be used with Since.
+	During *Periods
 	// Mask hides the secrets in all lines. If it is nil, only the credentials in the lines of sidecars are masked.
 	Mask func(string) string
 
 	mu      sync.Mutex
-	streams map[string]*stream
+	streams map[[2]string]*stream
 	lines   []Line
 	skipped int
 	routine int
@@ -81,20 +80,19 @@ func For(text string) *regexp.Regexp {
 	return regexp.MustCompile("(?i)" + regexp.QuoteMeta(strings.ToValidUTF8(text[:min(len(text), MaxLine)], "\uFFFD")))
 }
 
-// Narrows reports whether the filter leaves out lines, so that more must be read to fill a page.
-func (f *Filter) Narrows() bool {
-	return f.Search != nil || f.Origin != "" || f.Level > Info || !f.Since.IsZero()
-}
-
 // Add takes the next line of an app's log. A line without a time gets that of the line before.
-func (f *Filter) Add(app string, at time.Time, line string) {
-	origin, text := splitLine(line, f.InCluster)
-	l := Line{App: app, Origin: origin, Before: text, Level: levelOf(text)}
+func (f *Filter) Add(line source.LogLine) {
+	if f.During != nil && !f.During.has(line) {
+		return
+	}
+	origin, text := splitLine(line.Text)
+	l := Line{App: line.App, Pod: line.Pod, Origin: origin, Before: text, Level: levelOf(text)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.read++
-	s := f.stream(app, origin)
-	if s.time = cmp.Or(at, s.time); isContinuation(text) {
+	s := f.stream(line.App, line.Pod)
+	s.time = cmp.Or(line.Time, s.time)
+	if isContinuation(text) {
 		l.Level = max(l.Level, s.levels[origin])
 	}
 	l.Time, s.levels[origin] = s.time, l.Level
@@ -119,13 +117,10 @@ func (f *Filter) Add(app string, at time.Time, line string) {
 	}
 }
 
-func (f *Filter) stream(app, origin string) *stream {
-	key := app
-	if f.InCluster {
-		key = origin
-	}
+func (f *Filter) stream(app, pod string) *stream {
+	key := [2]string{app, pod}
 	if f.streams == nil {
-		f.streams = map[string]*stream{}
+		f.streams = map[[2]string]*stream{}
 	}
 	if f.streams[key] == nil {
 		f.streams[key] = &stream{levels: map[string]Level{}, gap: true}
@@ -163,7 +158,7 @@ func (f *Filter) trim() (moment int) {
 		return 0
 	}
 	moment, _ = slices.BinarySearchFunc(f.lines, f.Since.Add(-momentSlack), func(l Line, t time.Time) int { return l.Time.Compare(t) })
-	first := max(moment-LinesBefore, 0)
+	first := max(moment-source.LinesBefore, 0)
 	f.lines = slices.Delete(f.lines[:min(moment+LinesAfter, len(f.lines))], 0, first)
 	return moment - first
 }
@@ -193,19 +188,4 @@ func (f *Filter) Take() Batch {
 	}
 	batch.Earlier, batch.Lines = lines[:moment], lines[moment:]
 	return batch
-}
-
-// Writer returns a writer that adds the log of a pod. Each write must be one line.
-func (f *Filter) Writer(app string) io.Writer { return podLog{f, app} }
-
-type podLog struct {
-	filter *Filter
-	app    string
-}
-
-// Write implements io.Writer.
-func (w podLog) Write(line []byte) (int, error) {
-	text := string(line[:min(len(line), MaxLine+1)])
-	w.filter.Add(w.app, TimeOf(text), text)
-	return len(line), nil
 }

@@ -22,9 +22,10 @@ const (
 
 // Line is a line of a log, without its prefix.
 type Line struct {
-	App  string
-	Time time.Time
-	// Origin is "app", "sidecar", or the pod.
+	// Pod is "" on this machine.
+	App, Pod string
+	Time     time.Time
+	// Origin is "app", "sidecar", or "" for a line of neither, such as a step's.
 	Origin string
 	Level  Level
 	// Match is the first place with the text of the search. Until the line is sent, Before has all text.
@@ -94,8 +95,8 @@ func levelWord(word string) string {
 	return ""
 }
 
-// TimeOf returns the time of a sidecar's line, which is text or JSON, or zero.
-func TimeOf(line string) (at time.Time) {
+// timeOf returns the time of a sidecar's line, which is text or JSON, or zero.
+func timeOf(line string) (at time.Time) {
 	if m := lineTime.FindStringSubmatch(line); m != nil {
 		at, _ = time.Parse(time.RFC3339Nano, m[1])
 	}
@@ -103,12 +104,9 @@ func TimeOf(line string) (at time.Time) {
 }
 
 // splitLine removes the prefix that "dapr logs" prints, and cuts the line to MaxLine.
-func splitLine(line string, inCluster bool) (origin, text string) {
+func splitLine(line string) (origin, text string) {
 	if line = strings.TrimRight(line, "\r\n"); len(line) > MaxLine {
 		line = line[:MaxLine] + "…"
-	}
-	if pod, text, ok := strings.Cut(line, ": "); ok && inCluster {
-		return pod, shortSidecarLine(text)
 	}
 	if origin, text = cutPrefix(line); origin == "sidecar" {
 		text = shortSidecarLine(text)
@@ -116,7 +114,7 @@ func splitLine(line string, inCluster bool) (origin, text string) {
 	return origin, text
 }
 
-// cutPrefix removes the prefix of a line on this machine. origin is "" if it has none.
+// cutPrefix removes the prefix that names the program of a line. origin is "" if it has none.
 func cutPrefix(line string) (origin, text string) {
 	prefix, text, ok := strings.Cut(line, " == ")
 	switch {
@@ -143,7 +141,7 @@ func Shorten(line string) string {
 		return line
 	}
 	prefix, end := strings.TrimSuffix(line, text), text[len(m):]
-	if at := TimeOf(m); !at.IsZero() {
+	if at := timeOf(m); !at.IsZero() {
 		prefix += at.Local().Format("2006-01-02 15:04:05.000 ")
 	}
 	return prefix + shortSidecarLine(m) + end

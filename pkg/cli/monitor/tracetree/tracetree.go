@@ -2,6 +2,7 @@
 package tracetree
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"time"
@@ -16,6 +17,14 @@ type Node struct {
 	Begin, End time.Time
 	Depth      int
 	Failed     bool
+}
+
+// Failure says why the span has failed. It is "" for a span without an error.
+func (n *Node) Failure() string {
+	if !n.Failed {
+		return ""
+	}
+	return cmp.Or(n.Tags[zipkin.ErrorTag], "failed")
 }
 
 // Of puts each span below the one that caused it. cause is the failed span that ended first, or nil. A failure goes
