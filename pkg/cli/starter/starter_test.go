@@ -195,3 +195,12 @@ func TestMetricsNameEachRoute(t *testing.T) {
 	assert.Equal(t, new(false), config.Spec.Metrics.HTTP.IncreasedCardinality)
 	assert.ElementsMatch(t, routes, config.Spec.Metrics.HTTP.PathMatching)
 }
+
+// A rerun has another instance ID, under which it would charge and invoice the order again.
+func TestWorkflowsTakeTheOrdersIDFromTheirInput(t *testing.T) {
+	for _, path := range []string{
+		"csharp/Orders/Checkout.cs", "go/orders/checkout.go", "java/orders/src/main/java/shop/Checkout.java", "javascript/checkout.js", "python/checkout.py",
+	} {
+		assert.NotRegexp(t, `(?i)instance_?id|ctx\.ID\(`, read(t, "_templates/"+path), path)
+	}
+}

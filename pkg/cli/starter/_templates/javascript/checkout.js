@@ -3,7 +3,7 @@
 import { DaprClient, HttpMethod, LogLevel, WorkflowRuntime } from "@dapr/dapr";
 
 /** @import { WorkflowActivityContext, WorkflowContext } from "@dapr/dapr" */
-/** @typedef {{ item: string, total: number }} Order */
+/** @typedef {{ id: string, item: string, total: number }} Order */
 /** @typedef {{ orderId: string, item: string, total: number }} Sale */
 
 const APPROVAL_LIMIT = 1000;
@@ -17,8 +17,7 @@ export const dapr = new DaprClient({ logger: { level: LogLevel.Warn } });
  * @param {Order} order
  * @returns {AsyncGenerator<unknown, string>}
  */
-async function* checkout(ctx, { item, total }) {
-  const orderId = ctx.getWorkflowInstanceId();
+async function* checkout(ctx, { id: orderId, item, total }) {
   if (total > APPROVAL_LIMIT) {
     ctx.logger.info(`Order ${orderId} needs an approval`); // silent during a replay
     ctx.setCustomStatus("waits for the event approval"); // The SDK does not record the name.

@@ -22,7 +22,7 @@ app.post("/orders", async (req, res) => {
     return res.status(202).json({ id, note: "This order exists already. Give a new order another id." });
   }
   try {
-    await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total }, id);
+    await dapr.workflow.scheduleNewWorkflow("Checkout", { id, item, total }, id);
   } catch (error) {
     // 409 says that an earlier request has started the order. The SDK has the status only in its message.
     if (!String(error).endsWith('"status":409}')) throw error;

@@ -8,7 +8,7 @@ from dapr.clients import DaprClient
 from dapr.ext.workflow import DaprWorkflowContext, WorkflowActivityContext, WorkflowRuntime
 from dapr.ext.workflow.logger import LoggerOptions
 
-from models import Order, Sale
+from models import NewOrder, Sale
 from tracing import trace_headers
 
 APPROVAL_LIMIT = 1000
@@ -20,16 +20,16 @@ runtime = WorkflowRuntime(logger_options=ONLY_WARNINGS)
 
 # A workflow's code is replayed after each step, so all I/O belongs in activities.
 @runtime.workflow(name="Checkout")
-def checkout(ctx: DaprWorkflowContext, order: Order) -> Generator[Any, Any, str]:
+def checkout(ctx: DaprWorkflowContext, order: NewOrder) -> Generator[Any, Any, str]:
     if order.total > APPROVAL_LIMIT:
         if not ctx.is_replaying:
-            print(f"Order {ctx.instance_id} needs an approval")
+            print(f"Order {order.id} needs an approval")
         try:
             yield ctx.wait_for_external_event("approval", timeout=timedelta(days=3))
         except TimeoutError:
             return "expired"
 
-    sale = Sale(order_id=ctx.instance_id, item=order.item, total=order.total)
+    sale = Sale(order_id=order.id, item=order.item, total=order.total)
     yield ctx.call_activity(charge, input=sale)
     yield ctx.call_activity(announce, input=sale)
     return "paid"

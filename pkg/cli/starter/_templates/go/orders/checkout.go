@@ -14,13 +14,15 @@ import (
 const approvalLimit = 1000
 
 type Order struct {
+	ID    string `json:"id"`
 	Item  string `json:"item"`
 	Total int    `json:"total"`
 }
 
 type Sale struct {
 	OrderID string `json:"orderId"`
-	Order
+	Item    string `json:"item"`
+	Total   int    `json:"total"`
 }
 
 // checkout is a workflow. Its code is replayed after each step, so all I/O belongs in activities.
@@ -31,7 +33,7 @@ func checkout(ctx *workflow.WorkflowContext) (any, error) {
 	}
 	if order.Total > approvalLimit {
 		if !ctx.IsReplaying() {
-			log.Printf("Order %s needs an approval", ctx.ID())
+			log.Printf("Order %s needs an approval", order.ID)
 		}
 		err := ctx.WaitForExternalEvent("approval", 72*time.Hour).Await(nil)
 		if errors.Is(err, task.ErrTaskCanceled) {
@@ -42,7 +44,7 @@ func checkout(ctx *workflow.WorkflowContext) (any, error) {
 		}
 	}
 
-	sale := Sale{OrderID: ctx.ID(), Order: order}
+	sale := Sale{OrderID: order.ID, Item: order.Item, Total: order.Total}
 	if err := ctx.CallActivity("Charge", workflow.WithActivityInput(sale)).Await(nil); err != nil {
 		return nil, err
 	}

@@ -52,10 +52,7 @@ func main() {
 }
 
 func (a app) placeOrder(ctx context.Context, r *http.Request) (int, any) {
-	var order struct {
-		ID string `json:"id"`
-		Order
-	}
+	var order Order
 	if err := json.NewDecoder(r.Body).Decode(&order); err != nil {
 		return http.StatusBadRequest, err
 	}
@@ -69,7 +66,7 @@ func (a app) placeOrder(ctx context.Context, r *http.Request) (int, any) {
 	case !errors.Is(err, api.ErrInstanceNotFound):
 		return http.StatusInternalServerError, err
 	}
-	_, err := a.workflows.ScheduleWorkflow(ctx, "Checkout", workflow.WithInstanceID(order.ID), workflow.WithInput(order.Order))
+	_, err := a.workflows.ScheduleWorkflow(ctx, "Checkout", workflow.WithInstanceID(order.ID), workflow.WithInput(order))
 	if err != nil && status.Code(err) != codes.AlreadyExists { // A simultaneous request may have started the order.
 		return http.StatusInternalServerError, err
 	}

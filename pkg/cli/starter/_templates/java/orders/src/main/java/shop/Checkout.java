@@ -24,7 +24,7 @@ public class Checkout implements Workflow {
     return ctx -> {
       var order = ctx.getInput(Order.class);
       if (order.total().compareTo(APPROVAL_LIMIT) > 0) {
-        ctx.getLogger().info("Order {} needs an approval", ctx.getInstanceId()); // silent during a replay
+        ctx.getLogger().info("Order {} needs an approval", order.id()); // silent during a replay
         try {
           ctx.waitForExternalEvent("approval", Duration.ofDays(3), Boolean.class).await();
         } catch (TaskCanceledException _) {
@@ -33,7 +33,7 @@ public class Checkout implements Workflow {
         }
       }
 
-      var sale = new Sale(ctx.getInstanceId(), order.item(), order.total());
+      var sale = new Sale(order.id(), order.item(), order.total());
       ctx.callActivity("Charge", sale).await();
       ctx.callActivity("Announce", sale).await();
       ctx.complete("paid");
