@@ -129,7 +129,11 @@ func (c cluster) ReadLogs(ctx context.Context, q LogQuery, visit func(LogLine)) 
 	if err != nil {
 		return err
 	}
-	visitPod := func(l kubernetes.LogLine) { visit(LogLine{App: l.App, Pod: l.Pod, Time: l.Time, Text: l.Prefixed()}) }
+	visitPod := func(l kubernetes.LogLine) {
+		if !l.IsRest { // Nothing shows that much of a line, and a part of a secret could not be masked.
+			visit(LogLine{App: l.App, Pod: l.Pod, Time: l.Time, Text: l.Prefixed()})
+		}
+	}
 	if q.Flush == nil {
 		return readPast(ctx, found, visitPod)
 	}

@@ -57,6 +57,8 @@ type LogLine struct {
 	// Time is when the node has received the line.
 	Time time.Time
 	Text string
+	// IsRest marks the further parts of a line that is longer than 64 KiB.
+	IsRest bool
 }
 
 // Prefixed returns the text with the prefix that its program has in the logs of "dapr run".
@@ -243,7 +245,9 @@ func (l *AppLogs) read(ctx context.Context, run containerRun, o LogOptions, visi
 	isOld := false
 	lines := lineFunc(func(text []byte) error {
 		stamp, rest, _ := strings.Cut(string(text), " ")
-		if at, err := time.Parse(time.RFC3339Nano, stamp); err == nil {
+		at, err := time.Parse(time.RFC3339Nano, stamp)
+		last.IsRest = err != nil
+		if err == nil {
 			isOld = !at.After(after) // Since is rounded to seconds.
 			if at.After(last.Time) { // The times of the standard output and the standard error can cross.
 				last.Time = at
