@@ -20,6 +20,9 @@ export function phoneFaults() {
       if (cells.slice(0, i).some((other) => overlap(box(cell), box(other)))) found.push(`${cell.textContent} overlaps another cell`);
     });
   }
-  for (const list of all(".scroll:has(.blocks)")) if (list.scrollWidth > list.clientWidth) found.push("a list scrolls sideways");
+  for (const list of all(".scroll")) if (list.scrollWidth > list.clientWidth) found.push(`the list of ${list.querySelector("th").textContent} scrolls sideways`);
+  for (const control of all("main :is(button, .button, input, select, .tabs a)")) {
+    if (box(control).right > box(control.closest(".card, main")).right) found.push(`${control.outerHTML} is cut off`);
+  }
   return found;
 }
