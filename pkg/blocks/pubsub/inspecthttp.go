@@ -193,6 +193,9 @@ func (b *Block) peek(r *http.Request, br *broker.Broker, in broker.Inspector) (a
 		events := in.Waiting(ctx, broker.Subscriber{Topic: br.Prefix + topic, Consumer: consumerID}, after)
 		err = inspect.Peek(br, topic, events, p)
 	case topicapi.Stored:
+		if own := b.delivery.ConsumersOf(br)[topic]; len(own) > 0 {
+			p.Drops = own[0].Drops()
+		}
 		events := in.Stored(ctx, br.Prefix+topic, after)
 		err = inspect.Peek(br, topic, events, p)
 	case topicapi.DeadLetters:

@@ -58,7 +58,7 @@ func loadActors(ctx context.Context, r *request) (any, error) {
 	l := actorList{Types: typesOf(all.Hosted), Type: r.Get("type")}
 	if len(l.Types) == 0 {
 		return nil, cmp.Or[error](failed, &notice{
-			Icon: "actors", Title: "No app hosts actors",
+			Icon: "actors", Title: "No running app hosts actors",
 			Text: sidecars.Explain("An app declares its actor types in its response to /dapr/config, and needs a state store with actorStateStore.",
 				instances.DefaultActorState),
 			Command: r.PlainCommand("components"),

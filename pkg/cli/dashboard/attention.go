@@ -2,9 +2,13 @@ package dashboard
 
 import (
 	"context"
+	"fmt"
 	"html/template"
+	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 )
 
@@ -39,6 +43,19 @@ type namespaceState struct {
 	seen     lastSeen
 	surveys  [len(attention.Surveys)]shared[[]attention.Item]
 	sleepers shared[sleepers]
+	// health is the text of noteHealth.
+	health      atomic.Pointer[string]
+	deadLetters topics.LastSeen
+}
+
+// noteHealth reports whether an app has come, gone or changed its state since the last call.
+func (s *namespaceState) noteHealth(rows []appRow) (changed bool) {
+	var text strings.Builder
+	for _, row := range rows {
+		fmt.Fprintln(&text, row.ID, row.Health.State)
+	}
+	before := s.health.Swap(new(text.String()))
+	return before != nil && *before != text.String()
 }
 
 // survey adds the items of attention.Surveys and the findings of doctor. It never waits for them: they are read in the

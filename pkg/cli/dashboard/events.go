@@ -21,7 +21,7 @@ func (s *Server) addEvents() {
 	s.view(view{path: "events", template: "events", title: "Events", icon: "events", parts: []part{
 		{name: "events-topics", every: listEvery, load: loadTopics},
 		{name: "events-delayed", every: listEvery, load: loadDelayed},
-		{name: "events-publish", load: func(ctx context.Context, r *request) (any, error) {
+		{name: "events-publish", every: slowListEvery, load: func(ctx context.Context, r *request) (any, error) {
 			ids, _ := r.Source.AppIDs(ctx) // the other part shows the error
 			return ids, nil
 		}},
@@ -70,11 +70,12 @@ func loadTopics(ctx context.Context, r *request) (any, error) {
 	}
 	sel := topics.Selection{PubSub: r.Get("pubsub"), Topic: r.Get("topic")}
 	all, failed := topics.List(ctx, sidecars, sel)
+	r.state().deadLetters.Update(all)
 	l := topicList{Subscribers: all, Command: r.Command(arguments("topics", nil, "--pubsub", sel.PubSub)...)}
 	if sel.Topic == "" {
 		if len(all) == 0 {
 			return nil, cmp.Or[error](failed, &notice{
-				Icon: "events", Title: "No app subscribes to a topic",
+				Icon: "events", Title: "No running app subscribes to a topic",
 				Text: sidecars.Explain("An app subscribes in its response to /dapr/subscribe, or with a Subscription resource.", instances.DefaultPubSub),
 			})
 		}
@@ -99,13 +100,31 @@ func loadTopics(ctx context.Context, r *request) (any, error) {
 	if sel.PubSub = e.PubSub; e.Of != topicapi.Stored {
 		sel.Topic, sel.AppID = e.Topic, e.AppID
 	}
-	page, err := topics.Peek(ctx, sidecars, topics.Query{Selection: sel, Of: e.Of, After: r.Get("page"), Limit: topicapi.DefaultLimit})
+	var page topics.Page
+	if e.Of == topicapi.DeadLetters && e.AppID != "" && e.Instances == 0 {
+		err = unknownDeadLetters(e.Subscriber)
+	} else {
+		page, err = topics.Peek(ctx, sidecars, topics.Query{Selection: sel, Of: e.Of, After: r.Get("page"), Limit: topicapi.DefaultLimit})
+	}
 	if err != nil {
 		e.Failure = r.server.failure(r, err)
 	}
 	flag := map[string]string{topicapi.DeadLetters: " --dead-letters", topicapi.Stored: " --all"}[e.Of]
 	e.Page, e.Command, l.Events = page.Page, r.topicsCommand("peek"+flag, sel), e
 	return l, partly(failed)
+}
+
+// unknownDeadLetters is the notice in place of the dead letters of a subscriber that has stopped.
+func unknownDeadLetters(sub topics.Subscriber) *notice {
+	n := &notice{
+		Icon: "pause", Title: "The dead letters are unknown while " + sub.AppID + " is not subscribed",
+		Text: "The broker keeps them, if there are any. Start the app to list, replay or discard them.",
+	}
+	if sub.Former != nil {
+		n.Link = link("events", "pubsub", sub.PubSub, "topic", sub.Former.DeadLetterTopic, "of", topicapi.Stored)
+		n.Label = "Show all events of the dead-letter topic"
+	}
+	return n
 }
 
 func planPublish(r *request) (plan, error) {

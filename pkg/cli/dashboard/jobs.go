@@ -112,6 +112,9 @@ func loadJobs(ctx context.Context, r *request) (any, error) {
 func loadReminders(ctx context.Context, r *request) (any, error) {
 	l, err := r.jobs(ctx, []string{schedulerapi.Prefix(schedulerapi.Reminder, r.Source.Namespace, r.Get("type"), r.Get("id"))}, "")
 	if err == nil && len(l.Jobs) == 0 {
+		if len(l.Notes) > 0 {
+			return nil, &notice{Icon: "clock", Title: "No reminders found", Text: strings.Join(l.Notes, ". ")}
+		}
 		return nil, &notice{Icon: "clock", Title: "This actor has no reminders", Text: "Reminders that it registers appear here, with their next run."}
 	}
 	l.Next, l.Command = "", r.actorCommand("reminders", nil)

@@ -11,7 +11,7 @@ import (
 
 func (s *Server) addLogs() {
 	s.view(view{path: "logs", template: "logs", title: "Logs", icon: "logs", parts: []part{
-		{name: "logs-filters", load: func(ctx context.Context, r *request) (any, error) {
+		{name: "logs-filters", every: slowListEvery, load: func(ctx context.Context, r *request) (any, error) {
 			ids, _ := r.Source.Place().AppsWithLogs(ctx) // the other part shows the error
 			return withChosen(ids, r.Get("id")), nil
 		}},

@@ -137,7 +137,7 @@ func describeNode(n mapNode, apps []appRow, users []string) mapNode {
 	case traffic.KindWorkflow:
 		n.Icon, n.Link, n.Note = "workflows", link("workflows", "app", users[0], "name", n.Name), "Workflow"
 		if n.Name == "" {
-			n.Label, n.Note = "Workflows", "None run yet"
+			n.Label, n.Note = "Workflows", "Worker connected" // the metrics say nothing of instances from before a restart
 		}
 	default:
 		n.Icon, n.Note = "component", "Component"

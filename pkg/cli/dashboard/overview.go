@@ -13,14 +13,14 @@ import (
 const (
 	// refreshEvery is the pause between two looks at the apps.
 	refreshEvery = 2 * time.Second
-	// examineEvery is how long the findings of doctor count as current.
+	// examineEvery is how long the findings of doctor count as current, unless the state of an app changes.
 	examineEvery = time.Minute
 )
 
 func (s *Server) addOverview() {
 	s.view(view{path: "", template: "overview", title: "Overview", icon: "overview", parts: []part{
 		{name: "overview-apps", every: refreshEvery, load: s.loadOverview},
-		{name: "overview-doctor", every: examineEvery, load: func(ctx context.Context, r *request) (any, error) {
+		{name: "overview-doctor", every: refreshEvery, load: func(ctx context.Context, r *request) (any, error) {
 			return s.examined.get(ctx, examineEvery, func(ctx context.Context) *attention.Findings {
 				return attention.Examine(ctx, r.Source, r.PlainCommand("doctor"))
 			})
@@ -73,7 +73,10 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	for _, row := range o.Rows {
 		o.add(row)
 	}
-	system := attention.System{Source: r.Source, Running: running, Rows: o.Rows, Edges: edges, FailedSteps: attention.FailedSteps(r.Source), Problem: failed}
+	if state.noteHealth(o.Rows) {
+		s.examined.outdate()
+	}
+	system := attention.System{Source: r.Source, Running: running, Rows: o.Rows, Edges: edges, DeadLetters: &state.deadLetters, FailedSteps: attention.FailedSteps(r.Source), Problem: failed}
 	items, pending := system.Items()
 	attention.AddLastLines(ctx, r.Source, items)
 	if pending {

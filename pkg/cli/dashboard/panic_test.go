@@ -22,7 +22,7 @@ func TestAPanicEndsOnlyItsPart(t *testing.T) {
 	require.Contains(t, call(s, "/?_wait=1", nil).Body.String(), shown, "a result that pages share")
 
 	s.view(view{path: "group", template: "overview", parts: []part{{name: "overview-doctor", load: func(ctx context.Context, r *request) (any, error) {
-		return r.chooseApp(ctx, func(context.Context, string) bool { panic("oops") })
+		return r.chooseApp(ctx, func(context.Context, string) int { panic("oops") })
 	}}}})
 	require.Contains(t, call(s, "/group?_wait=1", nil).Body.String(), shown, "a goroutine of a part")
 

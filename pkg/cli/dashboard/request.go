@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/sidecars"
@@ -30,6 +31,8 @@ type request struct {
 	server *Server
 	path   string
 	values url.Values
+	// chosenApp is set by chooseApp.
+	chosenApp atomic.Pointer[string]
 }
 
 func (s *Server) newRequest(r *http.Request) *request {

@@ -11,11 +11,16 @@ import (
 // pauseFactor times the duration of a call is the least time until latest repeats it, up to longestPause.
 const pauseFactor, longestPause = 20, 5 * time.Minute
 
+// outdatedAge is how long a result is still used that is known to be outdated, so that a flood of changes costs little.
+const outdatedAge = 5 * time.Second
+
 // shared is a result that is expensive, so all pages use the same one for a while. Its zero value works.
 type shared[T any] struct {
 	mu sync.Mutex
 	// last may still run. finished is the last that has ended.
 	last, finished *attempt[T]
+	// outdated says that something has changed since last began.
+	outdated bool
 }
 
 type attempt[T any] struct {
@@ -35,10 +40,24 @@ func (a *attempt[T]) result() T {
 	return a.value
 }
 
+// outdate makes get and latest call find again soon.
+func (s *shared[T]) outdate() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outdated = true
+}
+
+// isDue reports whether the last call began maxAge ago, or outdatedAge if it is outdated. It needs the lock.
+func (s *shared[T]) isDue(maxAge time.Duration) bool {
+	age := time.Since(s.last.began)
+	isObsolete := s.outdated && s.last == s.finished && age >= outdatedAge
+	return isObsolete || age >= maxAge
+}
+
 // get calls find, unless a call has begun within maxAge.
 func (s *shared[T]) get(ctx context.Context, maxAge time.Duration, find func(context.Context) T) (value T, err error) {
 	s.mu.Lock()
-	if s.last == nil || time.Since(s.last.began) >= maxAge {
+	if s.last == nil || s.isDue(maxAge) {
 		s.begin(ctx, find)
 	}
 	a := s.last
@@ -65,7 +84,7 @@ func (s *shared[T]) latest(ctx context.Context, every time.Duration, find func(c
 	}
 	every = max(every, min(pauseFactor*a.took, longestPause))
 	age := time.Since(a.began)
-	if age >= every && a == s.last {
+	if a == s.last && s.isDue(every) {
 		s.begin(ctx, find)
 	}
 	return a.result(), age < 2*every
@@ -75,6 +94,7 @@ func (s *shared[T]) latest(ctx context.Context, every time.Duration, find func(c
 func (s *shared[T]) begin(ctx context.Context, find func(context.Context) T) {
 	a := &attempt[T]{began: time.Now(), done: make(chan struct{})}
 	s.last = a
+	s.outdated = false
 	go func() {
 		defer close(a.done)
 		// The request for the page ends early, and its events then want the result.

@@ -28,7 +28,7 @@ const (
 )
 
 func (s *Server) addState() {
-	s.view(view{path: "state", template: "state", title: "State", icon: "state", parts: []part{{name: "state-keys", load: loadKeys}}})
+	s.view(view{path: "state", template: "state", title: "State", icon: "state", parts: []part{{name: "state-keys", every: listEvery, load: loadKeys}}})
 	// It loads once, so that the editor keeps the etag of the value that it shows.
 	s.view(view{path: "key", template: "key", title: "Key", under: "state", parts: []part{{name: "key-value", load: loadKey}}})
 	s.action("key-set", planSet)
@@ -73,13 +73,13 @@ type keyRow struct {
 }
 
 func loadKeys(ctx context.Context, r *request) (any, error) {
-	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) (has bool) {
+	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) (rank int) {
 		_ = r.withStore(ctx, id, func(store states.Store) error { // after an error, it has nothing to show
 			page, err := store.List(ctx, states.Query{Limit: 1})
-			has = len(page.Keys) > 0
+			rank = min(len(page.Keys), 1)
 			return err
 		})
-		return has
+		return rank
 	})
 	if err != nil {
 		return nil, err
@@ -95,8 +95,8 @@ func loadKeys(ctx context.Context, r *request) (any, error) {
 
 func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err error) {
 	if l.Stores, err = app.Stores(ctx); err == nil && len(l.Stores) == 0 {
-		text := r.Source.Explain(ctx, "Add a component of type state.*, with this app in its scopes.", app.ID, instances.DefaultState)
-		return &notice{Icon: "state", Title: app.ID + " has no state store", Text: text, Command: r.PlainCommand("components")}
+		text := r.Source.Explain(ctx, "Add a component of type state.*, with this app in its scopes. If there is one, the app's log says why it does not open.", app.ID, instances.DefaultState)
+		return &notice{Icon: "state", Title: app.ID + " has loaded no state store", Text: text, Command: r.PlainCommand("components")}
 	}
 	if l.Store == "" && len(l.Stores) > 0 {
 		l.Store = l.Stores[max(slices.Index(l.Stores, "statestore"), 0)]

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,15 +52,23 @@ func kindOf(componentType string) stores.Kind {
 	return stores.Kind(category)
 }
 
-// The parts load once: counts and queries can be expensive, and rows must not move while somebody reads them.
 func (s *Server) addStores() {
-	s.view(view{path: "stores", template: "stores", title: "Stores", icon: "stores", parts: []part{{name: "stores-list", load: loadStores}}})
-	s.view(view{path: "index", template: "index", title: "Index", under: "stores", parts: []part{{name: "index-documents", load: loadIndex}}})
-	s.view(view{path: "collection", template: "collection", title: "Collection", under: "stores", parts: []part{{name: "collection-records", load: loadCollection}}})
-	s.view(view{path: "document", template: "document", title: "Document", under: "stores", parts: []part{{name: "item", load: loadItem(stores.Search)}}})
-	s.view(view{path: "record", template: "record", title: "Record", under: "stores", parts: []part{{name: "item", load: loadItem(stores.Vector)}}})
-	s.view(view{path: "files", template: "files", title: "Files", under: "stores", parts: []part{{name: "files-list", load: loadFiles}}})
+	s.view(view{path: "stores", template: "stores", title: "Stores", icon: "stores", parts: storeParts("stores-list", loadStores)})
+	s.view(view{path: "index", template: "index", title: "Index", under: "stores", parts: storeParts("index-documents", loadIndex)})
+	s.view(view{path: "collection", template: "collection", title: "Collection", under: "stores", parts: storeParts("collection-records", loadCollection)})
+	s.view(view{path: "document", template: "document", title: "Document", under: "stores", parts: storeParts("item", loadItem(stores.Search))})
+	s.view(view{path: "record", template: "record", title: "Record", under: "stores", parts: storeParts("item", loadItem(stores.Vector))})
+	s.view(view{path: "files", template: "files", title: "Files", under: "stores", parts: storeParts("files-list", loadFiles)})
 	s.mux.HandleFunc("GET /file", s.download)
+}
+
+// storeParts returns the one part of a view of stores. Counts can be expensive, so it refreshes slowly. The results of a
+// query load once, because a server may charge for each, and a page's token may expire.
+func storeParts(name string, load func(context.Context, *request) (any, error)) []part {
+	isQuery := func(r *request) bool {
+		return cmp.Or(r.Get("q"), r.Get("filter"), r.Get("near"), r.Get("vector"), r.Get("page")) != ""
+	}
+	return []part{{name: name, load: load, every: slowListEvery, once: isQuery}}
 }
 
 func (r *request) withStores(ctx context.Context, id string, use func(stores.App) error) error {
@@ -174,13 +183,15 @@ func allStores(ctx context.Context, app stores.App) ([]stores.Store, error) {
 }
 
 func loadStores(ctx context.Context, r *request) (any, error) {
-	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) (has bool) {
+	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) (rank int) {
 		_ = r.withStores(ctx, id, func(app stores.App) error { // after an error, it has nothing to show
 			all, err := allStores(ctx, app)
-			has = slices.ContainsFunc(all, func(store stores.Store) bool { return hasContent(ctx, store) })
+			if slices.ContainsFunc(all, func(store stores.Store) bool { return hasContent(ctx, store) }) {
+				rank = 1
+			}
 			return err
 		})
-		return has
+		return rank
 	})
 	if err != nil {
 		return nil, err

@@ -60,7 +60,8 @@ func (s *Server) repeat(ctx context.Context, r *request, p part, send func(chang
 		if first || html != last {
 			send(change{Part: p.name, HTML: html})
 		}
-		if last = html; p.every == 0 || !backoff.Sleep(ctx, p.every) {
+		last = html
+		if !p.refreshes(r) || !backoff.Sleep(ctx, p.every) {
 			return
 		}
 	}

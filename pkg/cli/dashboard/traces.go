@@ -37,7 +37,7 @@ const (
 
 func (s *Server) addTraces() {
 	s.view(view{path: "traces", template: "traces", title: "Traces", icon: "traces", parts: []part{
-		{name: "traces-filters", load: func(ctx context.Context, r *request) (any, error) {
+		{name: "traces-filters", every: slowListEvery, load: func(ctx context.Context, r *request) (any, error) {
 			ids, _ := r.Source.Place().TracedApps(ctx) // the list shows the error
 			return withChosen(ids, r.Get("app")), nil
 		}},

@@ -42,9 +42,17 @@ type part struct {
 	load func(context.Context, *request) (any, error)
 	// every is the pause between two loads while the page is visible. With 0, the part loads once.
 	every time.Duration
+	// once, unless it is nil, reports whether the part loads only once for a request, in spite of every.
+	once func(*request) bool
 	// follow replaces load. It runs while the page is visible, and what it sends is appended to the part.
 	// After an error, it begins again.
 	follow func(ctx context.Context, r *request, send func(data any)) error
+}
+
+// refreshes reports whether the part loads again while the page of a request is visible.
+func (p part) refreshes(r *request) bool {
+	loadsOnce := p.once != nil && p.once(r)
+	return p.every > 0 && !loadsOnce
 }
 
 // loaded is what the template of a part gets.
@@ -77,7 +85,7 @@ func partly(err error) error {
 
 // frameParts are in every view.
 func frameParts() []part {
-	return []part{{name: "namespaces", load: loadNamespaces}}
+	return []part{{name: "namespaces", every: slowListEvery, load: loadNamespaces}}
 }
 
 func loadNamespaces(ctx context.Context, r *request) (any, error) {
@@ -165,10 +173,10 @@ func (s *Server) newPage(r *http.Request, req *request, v view) *page {
 	defer cancel()
 	done, started := make(chan slot, len(v.parts)), 0
 	for _, one := range v.parts {
-		p.parts[one.name] = slot{Name: one.name, Pending: true, Live: one.every > 0 || one.follow != nil, Wait: req.With("page", req.Get("page"), "_wait", "1")}
+		p.parts[one.name] = slot{Name: one.name, Pending: true, Live: one.refreshes(req) || one.follow != nil, Wait: req.With("page", req.Get("page"), "_wait", "1")}
 		if one.load != nil {
 			started++
-			go func() { done <- slot{Name: one.name, HTML: s.load(ctx, req, one), Live: one.every > 0} }()
+			go func() { done <- slot{Name: one.name, HTML: s.load(ctx, req, one), Live: one.refreshes(req)} }()
 		}
 	}
 	for range started {

@@ -49,13 +49,24 @@ func (r *request) workflowQuery() (q workflowapi.Query, err error) {
 	return q, nil
 }
 
-func loadWorkflows(ctx context.Context, r *request) (any, error) {
-	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) bool {
-		page, _ := withWorkflows(ctx, r, id, func(app *workflows.App) (workflowapi.Page, error) { // else it has nothing to show
-			return app.Page(ctx, workflowapi.Query{Limit: 1})
-		})
-		return page.Total > 0
+// rankByWorkflows prefers an app that can run its instances to one in which somebody has started one by mistake.
+func (r *request) rankByWorkflows(ctx context.Context, id string) int {
+	const idle, withoutWorker, withWorker = 0, 1, 2
+	rank, _ := withWorkflows(ctx, r, id, func(app *workflows.App) (int, error) { // after an error, it has nothing to show
+		page, err := app.Page(ctx, workflowapi.Query{Limit: 1})
+		switch {
+		case page.Total == 0:
+			return idle, err
+		case app.HasWorker(ctx):
+			return withWorker, nil
+		}
+		return withoutWorker, nil
 	})
+	return rank
+}
+
+func loadWorkflows(ctx context.Context, r *request) (any, error) {
+	choice, err := r.chooseApp(ctx, r.rankByWorkflows)
 	if err != nil {
 		return nil, err
 	}

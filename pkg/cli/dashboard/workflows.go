@@ -236,7 +236,7 @@ func workflowData(r *request) (*string, error) {
 	}
 	data, err := workflows.ParseData(r.Get("data"))
 	if err != nil {
-		return nil, fmt.Errorf("invalid data: %w", err)
+		return nil, fmt.Errorf("correct the data: %w", err)
 	}
 	return &data, nil
 }

@@ -64,6 +64,9 @@ func readEvents(ctx context.Context, c *call, in eventsInput) (response, error) 
 			title: quantity.Count(len(subscribers), "subscription") + ".", problem: err, whole: `"dapr topics" prints them.`,
 			next: "Give topic, app and of=dead-letters or of=waiting to see events. of=delayed counts those that were published for later.",
 		}
+		if slices.ContainsFunc(subscribers, func(s topics.Subscriber) bool { return s.Instances == 0 }) {
+			a.next += " The dead letters of a subscription with 0 instances are unknown."
+		}
 		list(&a, subscribers, in.Skip, same)
 		if len(subscribers) == 0 {
 			a.about, a.next = c.whyEmpty(ctx, in.App, instances.DefaultPubSub), `An app subscribes in its response to /dapr/subscribe, or with a Subscription, which "lint" checks.`
@@ -110,7 +113,7 @@ func describeEvent(e topicapi.Event) any {
 	return object{
 		"position", e.Position, "id", e.ID, "time", e.Time, "source", e.Source, "trace", e.TraceID,
 		"failedApp", origin.AppID, "reason", origin.Reason, "response", origin.Answer, "attempts", origin.Attempts,
-		"data", payload(slices.Concat(e.Data, e.Binary)),
+		"dropped", e.DropSummary(), "data", payload(slices.Concat(e.Data, e.Binary)),
 	}
 }
 

@@ -70,6 +70,8 @@ type Subscription struct {
 	Waiting         *Count `json:"waiting,omitempty"`
 	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
 	DeadLetters     *Count `json:"deadLetters,omitempty"`
+	// Dropped counts the subscriber's events among the last MaxDrops that its sidecar has dropped.
+	Dropped int `json:"dropped,omitempty"`
 	// Problem says why a count is not known.
 	Problem string `json:"problem,omitempty"`
 	// Internal says that the topic is the sidecar's own, such as that of an outbox.
@@ -114,6 +116,28 @@ type Event struct {
 	Origin *Origin `json:"origin,omitempty"`
 	// Failure is nil unless the event is waiting, and the responding sidecar has failed to deliver it.
 	Failure *Failure `json:"failure,omitempty"`
+	// Drops has the subscribers that are known to have dropped the event.
+	Drops []Drop `json:"drops,omitempty"`
+}
+
+// DropSummary says in one line who has dropped the event and why, or is "".
+func (e Event) DropSummary() string {
+	var parts []string
+	for _, d := range e.Drops {
+		parts = append(parts, "dropped by "+d.AppID+": "+d.Reason)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// MaxDrops is how many of its dropped events a sidecar remembers, until it ends.
+const MaxDrops = 1000
+
+// Drop says that a subscriber has acknowledged an event without handling it or making it a dead letter.
+type Drop struct {
+	AppID string    `json:"appId"`
+	Time  time.Time `json:"time"`
+	// Reason is without the secrets that the sidecar knows.
+	Reason string `json:"reason"`
 }
 
 // Failure describes the last failed attempt to deliver a waiting event.

@@ -29,6 +29,7 @@ type Reporter struct {
 	// dropLogLimit rate-limits the warnings about dropped events, and the excess is logged at debug level. Otherwise a
 	// subscription whose routing rules match few events of a busy topic would flood the log.
 	dropLogLimit *rate.Limiter
+	drops        recentDrops
 }
 
 // NewReporter returns a Reporter, which is safe for concurrent use.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/broker"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/envelope"
 	"github.com/hyperdapr/dapr/pkg/blocks/pubsub/subscription"
 )
@@ -67,5 +66,6 @@ func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 func (e *event) reportDrop(ctx context.Context, cause error) {
 	c := e.consumer
 	parent := envelope.Trace{Parent: cmp.Or(e.lastTraceParent, e.Trace.Parent), State: e.Trace.State}
-	c.report.Drop(ctx, broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, e.ID(), parent, cause, responseText(cause))
+	e.rememberDrop(cause)
+	c.report.Drop(ctx, c.topicName(), e.ID(), parent, cause, responseText(cause))
 }

@@ -15,6 +15,7 @@ import (
 func Status(ctx context.Context, c *delivery.Consumer) topicapi.Subscription {
 	s := c.Subscription()
 	status := topicapi.Subscription{PubSub: c.Broker().Name, Topic: c.Topic(), Consumer: c.Broker().ConsumerID, DeadLetterTopic: s.DeadLetterTopic, Internal: s.Internal}
+	status.Dropped = len(c.Drops())
 	if s.Broadcast {
 		status.Problem = "the broker does not count the waiting events of the broadcast subscription to " + c.Topic()
 		return status

@@ -24,6 +24,8 @@ type Pager struct {
 	Limit, size int
 	// Consumer gives waiting events their last failures. It may be nil.
 	Consumer *delivery.Consumer
+	// Drops marks the events that the app has dropped. It is a result of Consumer.Drops, or nil.
+	Drops map[string]topicapi.Drop
 }
 
 // add appends the event to the page. If the page is full, add returns false, and sets Next so that the next page begins
@@ -54,6 +56,9 @@ func Peek(br *broker.Broker, topic string, events iter.Seq2[*broker.Stored, erro
 			}
 			if p.Consumer != nil {
 				e.Failure = p.Consumer.LastFailure(stored.ID, e.ID)
+			}
+			if drop, ok := p.Drops[cmp.Or(stored.ID, e.ID)]; ok {
+				e.Drops = []topicapi.Drop{drop}
 			}
 			added := p.add(e)
 			if !added {

@@ -61,19 +61,36 @@ func Peek(ctx context.Context, all sidecars.Set, q Query) (Page, error) {
 		if p.Page, err = sidecars.Ask(ctx, via, read); err != nil {
 			continue
 		}
-		if others := sub.via[i+1:]; p.Of == topicapi.Waiting && len(p.Events) > 0 {
-			pages, _ := sidecars.AskAll(ctx, others[:min(len(others), maxOtherReplicas)], read) // The events are useful without their failures.
-			mergeFailures(p.Events, pages)
+		var others []sidecars.Sidecar
+		switch {
+		case len(p.Events) == 0:
+		case p.Of == topicapi.Waiting:
+			others = sub.via[i+1:]
+		case p.Of == topicapi.Stored:
+			others = s.withDrops(sub.PubSub)
 		}
+		pages, _ := sidecars.AskAll(ctx, others[:min(len(others), maxOtherReplicas)], read) // The events are useful without their failures.
+		mergeFailures(p.Events, pages)
 		break
 	}
 	return p, err
 }
 
-// maxOtherReplicas limits the further replicas that Peek asks for the failures of waiting events.
+// maxOtherReplicas limits the further sidecars that Peek asks for the failures and drops of events.
 const maxOtherReplicas = 9
 
-// mergeFailures gives each event the latest of the failures that the replicas know. Each knows only its own attempts.
+// withDrops returns the sidecars of the subscribers that have dropped events of the selected topic.
+func (s *inventory) withDrops(pubsub string) (found []sidecars.Sidecar) {
+	for _, sub := range s.ofTopic() {
+		if sub.PubSub == pubsub && sub.Dropped > 0 {
+			found = append(found, sub.via...)
+		}
+	}
+	return found
+}
+
+// mergeFailures gives each event the latest of the failures that the sidecars know, and one drop of each app. Each sidecar
+// knows only its own attempts.
 func mergeFailures(events []topicapi.Event, others []topicapi.Page) {
 	byPosition := make(map[string]*topicapi.Event, len(events))
 	for i := range events {
@@ -82,7 +99,15 @@ func mergeFailures(events []topicapi.Event, others []topicapi.Page) {
 	for _, page := range others {
 		for _, other := range page.Events {
 			e := byPosition[other.Position]
-			if e == nil || other.Failure == nil {
+			if e == nil {
+				continue
+			}
+			for _, drop := range other.Drops {
+				if !slices.ContainsFunc(e.Drops, func(known topicapi.Drop) bool { return known.AppID == drop.AppID }) {
+					e.Drops = append(e.Drops, drop)
+				}
+			}
+			if other.Failure == nil {
 				continue
 			}
 			if e.Failure == nil || other.Failure.Time.After(e.Failure.Time) {

@@ -17,9 +17,12 @@ import (
 type Subscriber struct {
 	// AppID is the Consumer if no instance is subscribed.
 	AppID string `json:"appId"`
-	// Instances counts the sidecars that are subscribed. With 0, only the broker knows the subscriber.
+	// Instances counts the sidecars that are subscribed. With 0, only the broker knows the subscriber, so its
+	// dead-letter topic and its dead letters are unknown.
 	Instances int `json:"instances"`
 	topicapi.Subscription
+	// Former is the subscription as it was last seen, if it had dead letters and has stopped since. See LastSeen.
+	Former *topicapi.Subscription `json:"-"`
 
 	// via has the subscribed sidecars, or else one that sees the subscriber.
 	via []sidecars.Sidecar
@@ -91,6 +94,8 @@ func (s *inventory) addRunning(via sidecars.Sidecar, sub topicapi.Subscription) 
 	i := slices.IndexFunc(s.subscribers, func(known Subscriber) bool { return known.AppID == via.AppID && known.is(&sub) })
 	if i < 0 {
 		i, s.subscribers = len(s.subscribers), append(s.subscribers, Subscriber{AppID: via.AppID, Subscription: sub})
+	} else {
+		s.subscribers[i].Dropped += sub.Dropped
 	}
 	s.subscribers[i].Instances++
 	s.subscribers[i].via = append(s.subscribers[i].via, via)

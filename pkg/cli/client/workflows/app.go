@@ -43,6 +43,12 @@ func Open(ctx context.Context, set sidecars.Set, namespace string) (*App, error)
 // Close ends the connection.
 func (a *App) Close() { a.close() }
 
+// HasWorker reports whether the sidecar says that a worker is connected to it.
+func (a *App) HasWorker(ctx context.Context) bool {
+	m, err := a.client.Metadata(ctx)
+	return err == nil && m.Workflows.ConnectedWorkers > 0
+}
+
 // Start starts a workflow, and returns the id of the instance.
 func (a *App) Start(ctx context.Context, req workflowapi.StartRequest) (string, error) {
 	if !utf8.ValidString(req.ID + " " + req.Name) { // JSON would replace those bytes

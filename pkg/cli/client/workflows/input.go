@@ -12,7 +12,7 @@ import (
 )
 
 // ParseData returns what a user has typed as the JSON that the SDKs expect. Plain text becomes a JSON string. Text
-// that begins like an object, an array or a string must be one.
+// that begins like an object, an array or a string must be one, or else the error wraps a *json.SyntaxError.
 func ParseData(text string) (string, error) {
 	if !utf8.ValidString(text) {
 		return "", errors.New("it is not UTF-8")
@@ -22,7 +22,7 @@ func ParseData(text string) (string, error) {
 		return text, nil
 	}
 	if strings.IndexAny(strings.TrimSpace(text), `{["`) == 0 {
-		return "", fmt.Errorf("it begins like JSON, but is none (%w); check that the shell keeps its quotes", err)
+		return "", fmt.Errorf("it begins like JSON, but is none (%w)", err)
 	}
 	var quoted strings.Builder
 	encoder := json.NewEncoder(&quoted)

@@ -105,6 +105,9 @@ func (opts *options) showPage(page topics.Page) error {
 		if e.Failure != nil {
 			reason, attempts = printable.Fit(strings.TrimSpace(e.Failure.Reason), shownReason, "…"), e.Failure.Attempts
 		}
+		if len(e.Drops) > 0 {
+			reason = printable.Fit(e.DropSummary(), shownReason, "…")
+		}
 		note := ""
 		if e.MaybeDone {
 			note = "maybe done"

@@ -119,7 +119,7 @@ func (opts *options) showSubscribers(subscribers []topics.Subscriber) error {
 		if s.Waiting != nil && !s.Waiting.Oldest.IsZero() {
 			oldest = cmdutil.Age(max(clock.Since(s.Waiting.Oldest), 0))
 		}
-		if s.DeadLetterTopic != "" {
+		if s.DeadLetterTopic != "" || s.Instances == 0 {
 			dead = number(s.DeadLetters)
 		}
 		t.Rows = append(t.Rows, []string{s.PubSub, s.Topic, s.AppID, strconv.Itoa(s.Instances), number(s.Waiting), oldest, dead, s.DeadLetterTopic})

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -44,6 +45,9 @@ func dataFlag(cmd *cobra.Command, p **string, name, shorthand, usage string) {
 			return nil
 		}
 		data, err := workflows.ParseData(text)
+		if errors.As(err, new(*json.SyntaxError)) {
+			return fmt.Errorf("%w; check that the shell keeps its quotes", err)
+		}
 		*p = &data
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
 	"github.com/hyperdapr/dapr/pkg/system/panics"
@@ -20,6 +21,8 @@ type System struct {
 	// Rows also has the apps that are stopped or asleep.
 	Rows  []App
 	Edges map[traffic.Edge]traffic.Rate
+	// DeadLetters keeps those of a subscriber in the list after it has stopped. It may be nil.
+	DeadLetters *topics.LastSeen
 	// FailedSteps has the result of the function with that name.
 	FailedSteps []Item
 	// Problem is why stopped apps may be missing.

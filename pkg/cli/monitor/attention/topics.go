@@ -40,6 +40,7 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 		all = slices.DeleteFunc(all, func(s sidecars.Sidecar) bool { return !slices.Contains(ids, s.AppID) })
 		subscribers, err = topics.List(ctx, all, topics.Selection{})
 	}
+	s.DeadLetters.Update(subscribers)
 	peeks := 0
 	for _, sub := range subscribers {
 		view := place("events", "pubsub", sub.PubSub, "topic", sub.Topic, "app", sub.AppID, "of", topicapi.DeadLetters)
@@ -49,6 +50,11 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 				item.Text += after(" The oldest: ", firstReason(ctx, all, sub))
 			}
 			found = append(found, item)
+		} else if sub.Former != nil {
+			found = append(found, Item{
+				Tone: "bad", Icon: "events", Title: sub.AppID + " had " + countOf(sub.Former.DeadLetters, "dead letter") + " when it was last subscribed",
+				Text: "From the topic " + sub.Topic + ". Start the app to replay or discard them.", Place: view,
+			})
 		} else if sub.DeadLetterTopic != "" && sub.DeadLetters == nil {
 			found = append(found, Unread("the dead letters of "+sub.AppID+" from "+sub.Topic, sub.Problem, view))
 		}

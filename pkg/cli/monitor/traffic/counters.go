@@ -24,7 +24,7 @@ const (
 	KindEndpoint = "endpoint"
 	// KindActor is an actor type. Its edges come from the apps that host it, and have no figures.
 	KindActor = "actor"
-	// KindWorkflow has an edge from the app that runs it. The node without a name stands for those that have not run yet.
+	// KindWorkflow has an edge from the app that runs it. The node without a name stands for those that have not run since the sidecars started.
 	KindWorkflow = "workflow"
 	// KindJobs stands for the jobs of an app that start workflows, and has the name of the app.
 	KindJobs = "jobs"

@@ -308,6 +308,11 @@ func (a App) Points() (points []Point) {
 	return points
 }
 
+// Measured reports whether the metrics of a sidecar were read. Otherwise the app's totals are unknown, and not 0.
+func (a App) Measured() bool {
+	return slices.ContainsFunc(a.Sidecars, func(s Sidecar) bool { return len(s.samples) > 0 })
+}
+
 // Edges returns where the app has sent something, where it has got events from, its subscriptions, its actor types
 // and its workflows.
 func (a App) Edges(now time.Time) map[Edge]Rate {
