@@ -77,7 +77,7 @@ func (a *attentionList) survey(ctx context.Context, r *request, state *namespace
 	if !ok {
 		a.Pending = append(a.Pending, "diagnostics")
 	} else {
-		found = append(found, attention.OfFindings(f)...)
+		found = append(found, attention.OfFindings(f.In(r.Source.Namespace))...)
 	}
 	return found
 }

@@ -20,12 +20,18 @@ const (
 func (s *Server) addOverview() {
 	s.view(view{path: "", template: "overview", title: "Overview", icon: "overview", parts: []part{
 		{name: "overview-apps", every: refreshEvery, load: s.loadOverview},
-		{name: "overview-doctor", every: refreshEvery, load: func(ctx context.Context, r *request) (any, error) {
-			return s.examined.get(ctx, examineEvery, func(ctx context.Context) *attention.Findings {
-				return attention.Examine(ctx, r.Source, r.PlainCommand("doctor"))
-			})
-		}},
+		{name: "overview-doctor", every: refreshEvery, load: s.loadDiagnostics},
 	}})
+}
+
+func (s *Server) loadDiagnostics(ctx context.Context, r *request) (any, error) {
+	found, err := s.examined.get(ctx, examineEvery, func(ctx context.Context) *attention.Findings {
+		return attention.Examine(ctx, r.Source, r.PlainCommand("doctor"))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found.In(r.Source.Namespace), nil
 }
 
 type appRow = attention.App

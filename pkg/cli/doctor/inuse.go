@@ -31,11 +31,13 @@ func checkInUse(_ context.Context, m *Machine) ([]Finding, error) {
 	var found []Finding
 	var apps [][]string // of each finding, because apps share files
 	for _, i := range running {
-		for _, f := range inUseBy(i) {
+		for _, f := range about(i, inUseBy(i)) {
 			if known(f.Found) {
 				continue
 			}
-			n := slices.IndexFunc(found, func(other Finding) bool { return other.Found == f.Found && other.Fix == f.Fix })
+			n := slices.IndexFunc(found, func(other Finding) bool {
+				return other.Found == f.Found && other.Fix == f.Fix && other.Namespace == f.Namespace
+			})
 			if n < 0 {
 				n, found, apps = len(found), append(found, f), append(apps, nil)
 			}

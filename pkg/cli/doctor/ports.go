@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -99,9 +100,17 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		if len(bad) == 0 {
 			bad = append(bad, okay("the sidecar of %s (process %d) is ready", i.AppID, i.PID))
 		}
-		found = append(found, bad...)
+		found = append(found, about(i, bad)...)
 	}
 	return found, nil
+}
+
+// about gives the findings the namespace of a sidecar.
+func about(i instances.Instance, found []Finding) []Finding {
+	for n := range found {
+		found[n].Namespace = cmp.Or(i.Namespace, "default")
+	}
+	return found
 }
 
 // checkApp returns a finding if an app has exited, or does not listen on its port.

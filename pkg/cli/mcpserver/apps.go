@@ -46,7 +46,7 @@ func needsAttention(ctx context.Context, c *call, in paged) (response, error) {
 	var pending bool
 	var group panics.Group
 	group.Go(func() error {
-		findings = attention.OfFindings(attention.Examine(ctx, c.Source, "dapr doctor"))
+		findings = attention.OfFindings(attention.Examine(ctx, c.Source, "dapr doctor").In(c.Namespace))
 		return nil
 	})
 	s, err := c.system(ctx)
@@ -185,7 +185,7 @@ func appFacts(row attention.App, edges map[traffic.Edge]traffic.Rate) (facts []o
 }
 
 func examine(ctx context.Context, c *call, in paged) (response, error) {
-	found := attention.Examine(ctx, c.Source, "dapr doctor")
+	found := attention.Examine(ctx, c.Source, "dapr doctor").In(c.Namespace)
 	a := response{
 		title: fmt.Sprintf("%s, and %s passed.", quantity.Count(len(found.Problems), "problem"), quantity.Count(len(found.Passed), "check")),
 		long:  true, whole: `"dapr doctor" prints them.`, omitted: `the checks that passed. "dapr doctor" prints them.`,

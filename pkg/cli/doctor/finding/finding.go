@@ -36,6 +36,8 @@ type Finding struct {
 	Fixable bool `json:"fixable"`
 	// NotChecked names what the check could not examine, or is "".
 	NotChecked string `json:"notChecked,omitempty"`
+	// Namespace is that of the self-hosted app which the finding is about. It is "" for the installation.
+	Namespace string `json:"-"`
 	// Interruption describes the timeout or the cancellation from which the check has concluded this, or is "".
 	Interruption string `json:"-"`
 

@@ -148,6 +148,14 @@ func HasDeadLetters(s topics.Subscriber) bool {
 // Findings are the results of "dapr doctor".
 type Findings struct{ Problems, NotChecked, Passed []finding.Finding }
 
+// In returns the findings without those about the apps of other namespaces, such as other projects.
+func (f *Findings) In(namespace string) *Findings {
+	own := func(all []finding.Finding) []finding.Finding {
+		return slices.DeleteFunc(slices.Clone(all), func(one finding.Finding) bool { return one.Namespace != "" && one.Namespace != namespace })
+	}
+	return &Findings{Problems: own(f.Problems), NotChecked: own(f.NotChecked), Passed: own(f.Passed)}
+}
+
 // Examine runs the checks of "dapr doctor". command is the line that runs them without a time limit.
 func Examine(ctx context.Context, src source.Source, command string) *Findings {
 	f := &Findings{}
