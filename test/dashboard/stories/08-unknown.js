@@ -36,6 +36,10 @@ export default async (tools) => {
   await check("events-stored");
   assert.match(await dapr("topics", "peek", "news", "--all"), /dropped by billing.*refused news/);
 
+  await open(view("app?id=billing"));
+  await page.getByRole("row", { name: /^sales pubsub/ }).waitFor();
+  await check("app-subscriber");
+
   await dapr("stop", "billing");
   await open(view(""));
   await page.getByText("billing had 1 dead letter when it was last subscribed").waitFor();
