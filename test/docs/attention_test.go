@@ -259,7 +259,7 @@ func startCheckout(t *testing.T, starting *sync.Mutex, edits []edit, meanwhile f
 	out := c.background("dapr run -f .")
 	eventually.Within(t, 2*time.Minute, func() bool {
 		meanwhile(c)
-		return strings.Contains(out.String(), "Successfully connected")
+		return strings.Contains(out.String(), "Connected to sidecar")
 	}, "the sample starts: %s", out)
 	return c
 }

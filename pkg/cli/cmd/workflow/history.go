@@ -3,6 +3,7 @@ package workflow
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,14 +51,21 @@ func historyTable(events []workflows.Event, wide bool) cmdutil.Table {
 	if wide {
 		t.Headers = []string{"PLAY", "TYPE", "NAME", "EVENTID", "TIMESTAMP", "ELAPSED", "STATUS", "DETAILS", "ROUTER", "EXECUTION ID", "ATTRS"}
 	}
+	var lastTurn string
 	for _, e := range events {
+		// Some SDKs repeat the version in every turn.
+		addsNothing := e.Details == "" || strings.HasPrefix(lastTurn+" ", e.Details+" ")
+		isRepeated := e.Type == workflows.TurnBegins && addsNothing
+		if e.Type == workflows.TurnBegins && !isRepeated {
+			lastTurn = e.Details
+		}
 		id := ""
 		if e.ID != nil {
 			id = fmt.Sprint(*e.ID)
 		}
 		if wide {
 			t.Rows = append(t.Rows, []string{strconv.Itoa(e.Play), e.Type, e.Name, id, stamp(e.Timestamp), e.Elapsed, e.Status, cut(e.Details), e.Router, e.ExecutionID, cut(e.Attrs)})
-		} else if e.Type != workflows.TurnBegins || e.Details != "" {
+		} else if !isRepeated {
 			t.Rows = append(t.Rows, []string{e.Type, e.Name, id, e.Elapsed, e.Status, cut(e.Details)})
 		}
 	}
