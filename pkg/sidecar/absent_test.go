@@ -94,6 +94,8 @@ func TestFirstCallOfAnAbsentComponentSaysWhy(t *testing.T) {
 		"it is only for other apps; add a to its scopes",
 		"spec.targets.components.ordrs: no file gives the app a a component \\\"ordrs\\\", so these policies have no effect; did you mean orders?",
 	)
+	_, report := r.call("GET", "/v1.0-alpha1/symptoms", "")
+	require.Contains(t, report, `"kind":"component","name":"unknown"`, "one call is enough for dapr doctor")
 }
 
 func TestSummaryIsShort(t *testing.T) {

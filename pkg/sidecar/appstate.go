@@ -47,7 +47,7 @@ func (s *Sidecar) noteAppState(_ context.Context, state app.State) {
 	s.symptoms.Expect()
 	s.appOutage.Store(&symptom.Symptom{
 		Subject: symptom.Subject{Kind: symptom.AppDown, Reason: string(state)}, Since: time.Now(),
-		Error: s.app.Describe(state) + ", so new work goes to other replicas, or waits: check the app's log. " +
+		Error: s.app.Describe(state) + ", so this replica gets no new work: check the app's log. " +
 			"If the app hangs, restart it, because it keeps the calls, jobs and activities that it has",
 	})
 }

@@ -140,6 +140,7 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 		return nil, err
 	}
 	recorder := diagnostics.New(telemetry.Scope(log, scopeRuntime))
+	recorder.AddPublicName(o.AppID)
 	if env.get(symptom.NoticeVariable) == "true" {
 		recorder.EnableNotices(log)
 	}

@@ -51,7 +51,7 @@ func (s *Sidecar) symptomsBlock() symptomsBlock {
 	return symptomsBlock{s.symptoms, symptom.ProcessInfo{Namespace: s.o.Namespace, Started: s.started}, s.serverReport}
 }
 
-// recordAbsent notes a call of a component that the app does not have.
+// recordAbsent notes a call of a component that the app does not have. No retry helps, so it is a symptom at once.
 func (s *Sidecar) recordAbsent(category, name, reason string) {
 	if name == "" { // the store of actors, which has an error of its own
 		return
@@ -63,7 +63,7 @@ func (s *Sidecar) recordAbsent(category, name, reason string) {
 		}
 	}
 	s.symptoms.NoteMissing(symptom.Component, name)
-	s.symptoms.Record(symptom.Subject{Kind: symptom.Component, Name: name}, "", errors.New(reason))
+	s.symptoms.Broken(symptom.Subject{Kind: symptom.Component, Name: name}, "", errors.New(reason))
 	s.symptoms.Notify(symptom.Notice{Kind: symptom.NoticeFailure, Title: "a call of the component " + name + " has failed", Cause: reason, Explains: name})
 }
 

@@ -134,7 +134,7 @@ func installProfile(t *testing.T, c cluster) {
 		dapr init -k -n "$SYSTEM" --values control-plane.yaml --set global.ha.podAntiAffinityPolicy=required,global.ha.topologyKey=kubernetes.io/hostname --set `+jobsInPostgreSQL+` --wait
 		dapr backup -k --output-file cluster.backup
 		dapr doctor -k --production`)
-	require.Contains(t, out, "No problems found; not checked: monitoring\n")
+	require.Contains(t, out, "The result is incomplete; not checked: monitoring\n")
 	require.Contains(t, c.dapr(t, "upgrade", "-k", "--values", "control-plane.yaml"), "Nothing to do")
 	// Only the first node has the app's image.
 	c.shell(t, `sed -i -e 's/replicas: 0/replicas: 1/' -e 's/^    spec:/&\n      nodeName: `+firstNode+`/' \
@@ -189,6 +189,6 @@ func gateWithFewRights(t *testing.T, c cluster) {
 		{"kubectl create clusterrolebinding tenant --clusterrole=view" + ofUser, ".*certificates.*the app shop.*"},
 	} {
 		c.shell(t, tt.change)
-		c.awaitMatch(t, "No problems found; not checked: "+tt.notChecked+"\n$", "doctor", "-k", "--production", "--kubeconfig", config)
+		c.awaitMatch(t, "The result is incomplete; not checked: "+tt.notChecked+"\n$", "doctor", "-k", "--production", "--kubeconfig", config)
 	}
 }

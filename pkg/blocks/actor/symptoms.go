@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/text/nearest"
@@ -20,7 +21,16 @@ import (
 func (b *Block) recordedCall(ctx context.Context, c host.Call) (*app.Response, error) {
 	method := c.Request.Path // the call may change the request
 	b.o.Symptoms.Expect()
+	watched := b.beginCall(c)
 	resp, err := b.host.Call(ctx, c)
+	switch {
+	case err == nil:
+		watched.Served()
+	case ctx.Err() != nil:
+		watched.GivenUp()
+	default:
+		watched.Failed()
+	}
 	failure := err
 	if err == nil && resp != nil && resp.Header[errorHeader] != nil { // some SDKs return 200 with an exception
 		failure = errors.New(actorexception.Text(resp.Data))
@@ -36,11 +46,37 @@ func (b *Block) recordedCall(ctx context.Context, c host.Call) (*app.Response, e
 	if failure != nil && c.Reminder == nil { // the log has the failures of reminders and timers
 		b.notify(c.Type, method, failure)
 	}
+	if meant := b.meantType(c.Type, failure); meant != "" {
+		b.o.Symptoms.Broken(s, item, fmt.Errorf("%s: %w; did you mean %s?", item, failure, meant))
+		return resp, err
+	}
 	if failure != nil {
 		failure = fmt.Errorf("%s: %w", item, failure)
 	}
 	b.o.Symptoms.Record(s, item, failure)
 	return resp, err
+}
+
+// meantType returns the hosted type of which a type without a host is a misspelling, or "". Any other type may only be
+// between two deployments.
+func (b *Block) meantType(actorType string, failure error) string {
+	if !errors.Is(failure, placementclient.ErrNoHost) {
+		return ""
+	}
+	hosted, _ := b.Placement().HostedTypes()
+	return symptom.Meant(fmt.Sprintf("%.100s", actorType), hosted)
+}
+
+// beginCall notes the start of a call, so that an actor type that hangs has a symptom whoever gives up first.
+func (b *Block) beginCall(c host.Call) diagnostics.Call {
+	switch {
+	case reservedactor.Is(c.Type):
+		return diagnostics.Call{}
+	case c.Reminder != nil:
+		return b.o.Symptoms.Begin(symptom.Subject{Kind: symptom.Reminders, Name: c.Type}, 0, diagnostics.Handler)
+	default:
+		return b.o.Symptoms.Begin(symptom.Subject{Kind: symptom.Actor, Name: c.Type}, 0, diagnostics.Prompt)
+	}
 }
 
 // notify tells "dapr run" why a call of an actor has failed.

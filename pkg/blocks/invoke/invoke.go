@@ -232,6 +232,7 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 		a.body = newReplay(req, b.replayLimit(name, a))
 		defer a.body.finish()
 	}
+	watched := b.watch(name, req.Path, isRead(req.Verb))
 	resp, err := outbound.Call(ctx, b.target(base, name, req.Path, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
 		a.count++
 		before := a.arrivals
@@ -251,6 +252,7 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 	if err != nil || failure != 0 {
 		a.failed()
 	}
+	watched.end(ctx, failure, err)
 	b.record(ctx, name, req.Path, failure, err)
 	return resp, err
 }

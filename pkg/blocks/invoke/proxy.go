@@ -62,12 +62,12 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	p.stream, p.marked = true, b.marked(md["baggage"])
 	p.request.room = b.replayLimit(c.appID, p.attempts)
 	if b.servesItself(in.Context(), c) {
-		return withoutRefusal(p.forward(b.target(&b.once, c.appID, method, p.attempts, p.replayable), b.recordedProxy(c.appID, b.callApp)))
+		return withoutRefusal(p.forward(b.target(&b.once, c.appID, method, p.attempts, p.replayable), b.watchedProxy(c.appID, b.callApp)))
 	}
 	md.Set(capability.Failover.Key, "true")
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
-	err = p.forward(b.target(&b.toSidecar, c.appID, method, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (resp *proxyResponse, err error) {
+	err = p.forward(b.target(&b.toSidecar, c.appID, method, p.attempts, p.replayable), b.watchedProxy(c.appID, func(ctx context.Context, p *proxied) (resp *proxyResponse, err error) {
 		err = b.reachOrWake(ctx, c, &p.hold, func(error) bool { return p.resendable() }, func(to peer.Target, lastResort bool) error {
 			if lastResort {
 				p.metadata.Set(lastResortMD, "true")

@@ -12,9 +12,61 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/text/secrettext"
 )
+
+// watchedCall is a call of an app or endpoint that has no response yet.
+type watchedCall struct {
+	call   diagnostics.Call
+	method string
+	// mayRead is true if the call may be a lookup or a long poll.
+	mayRead bool
+}
+
+// watch notes the start of a call, so that a target that hangs or finds nothing has a symptom.
+func (b *Block) watch(name, method string, mayRead bool) watchedCall {
+	pace := diagnostics.Prompt
+	if mayRead {
+		pace = diagnostics.MayPoll
+	}
+	return watchedCall{b.o.Symptoms.Begin(symptom.Subject{Kind: symptom.Calls, Name: name}, 0, pace), method, mayRead}
+}
+
+func isRead(verb string) bool { return verb == http.MethodGet || verb == http.MethodHead }
+
+// end takes the arguments of record.
+func (w watchedCall) end(ctx context.Context, failure int, err error) {
+	switch {
+	case err == nil && failure == 0:
+		w.call.Served()
+	case err == nil && isNormalResult(failure):
+		isFromGRPC := failure < http.StatusContinue // A missing method has another code there.
+		w.call.Missed(statusError(secrettext.MaskPath(w.method), failure), w.mayRead || isFromGRPC)
+	case ctx.Err() != nil:
+		w.call.GivenUp()
+	default:
+		w.call.Failed()
+	}
+}
+
+// watchedProxy watches each attempt of a gRPC call until its response begins. A call without a deadline may be a stream
+// that has had nothing to send.
+func (b *Block) watchedProxy(name string, attempt proxyAttempt) proxyAttempt {
+	attempt = b.recordedProxy(name, attempt)
+	return func(ctx context.Context, p *proxied) (*proxyResponse, error) {
+		_, hasDeadline := ctx.Deadline()
+		watched := b.watch(name, p.method, !hasDeadline)
+		resp, err := attempt(ctx, p)
+		failure := 0
+		if err == nil {
+			failure = resp.Failure()
+		}
+		watched.end(ctx, failure, err)
+		return resp, err
+	}
+}
 
 // record notes the result of a call of an app or endpoint, after its retries. failure is the HTTP status or gRPC
 // code with which the target has rejected the call, or 0.

@@ -1,6 +1,7 @@
 package invoke
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -42,6 +43,38 @@ func TestWhichStatusesBecomeSymptoms(t *testing.T) {
 			}
 			time.Sleep(symptom.Patience)
 			require.Equal(t, isSymptom, len(b.o.Symptoms.Report(t.Context()).Symptoms) == 1, failure)
+		})
+	}
+}
+
+func TestAnAppThatServesNoCallIsASymptom(t *testing.T) {
+	for name, c := range map[string]struct {
+		verb            string
+		failure         int
+		givesUp, always bool
+	}{
+		"the route is gone":        {verb: http.MethodPost, failure: http.StatusNotFound, always: true},
+		"a lookup finds nothing":   {verb: http.MethodGet, failure: http.StatusNotFound},
+		"the same over gRPC":       {verb: http.MethodPost, failure: int(codes.NotFound)},
+		"callers give up":          {verb: http.MethodPost, givesUp: true, always: true},
+		"they may end a long poll": {verb: http.MethodGet, givesUp: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &Block{o: Options{Symptoms: diagnostics.New(telemetry.Discard())}}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if c.givesUp {
+				cancel()
+			}
+			for range 3 {
+				time.Sleep(15 * time.Second)
+				b.watch("shop", "charge", isRead(c.verb)).end(ctx, c.failure, ctx.Err())
+			}
+			found := b.o.Symptoms.Report(t.Context()).Symptoms
+			require.Len(t, found, 1, name)
+			require.Equal(t, c.always, found[0].Always, name)
+			b.watch("shop", "orders", true).end(t.Context(), 0, nil)
+			require.Empty(t, b.o.Symptoms.Report(t.Context()).Symptoms, name)
 		})
 	}
 }

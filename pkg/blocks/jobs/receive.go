@@ -24,9 +24,11 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/join"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -120,7 +122,11 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	}
 	overload := b.o.Load.Watch()
 	process := b.o.App.Process()
-	err := b.deliver(ctx, name, func(ctx context.Context) error { return outbound.Do(ctx, &target, 0, attempt) })
+	err := b.deliver(ctx, name, func(ctx context.Context) error {
+		watched := b.o.Symptoms.Begin(symptom.Subject{Kind: symptom.Jobs}, 0, diagnostics.Handler)
+		defer watched.Served() // Only the time until a response counts here.
+		return outbound.Do(ctx, &target, 0, attempt)
+	})
 	if errors.Is(err, errWithdrawn) {
 		tracing.End(span, nil)
 		return nil

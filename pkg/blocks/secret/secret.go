@@ -127,8 +127,8 @@ func (s *store) capabilities() []string {
 	return names
 }
 
-func (s *store) get(ctx context.Context, name string, metadata map[string]string) (map[string]string, error) {
-	res, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (secretstores.GetSecretResponse, error) {
+func (s *store) get(ctx context.Context, target *outbound.Target, name string, metadata map[string]string) (map[string]string, error) {
+	res, err := outbound.Call(ctx, target, opGet, func(ctx context.Context) (secretstores.GetSecretResponse, error) {
 		res, err := s.GetSecret(ctx, secretstores.GetSecretRequest{Name: name, Metadata: metadata})
 		if errclass.SaysMissing(err) {
 			err = errclass.MarkMissing(err)
@@ -153,7 +153,7 @@ func (b *Block) Get(ctx context.Context, storeName, key string, metadata map[str
 	if err := open.Component.names.CheckName(key, metadata); err != nil {
 		return nil, errName(storeName, key, err)
 	}
-	values, err := open.Component.get(ctx, key, metadata)
+	values, err := open.Component.get(ctx, open.Component.target, key, metadata)
 	if errors.Is(err, errclass.Missing) { // The secret may be optional, or its name misspelled.
 		b.symptoms.Notify(symptom.Notice{
 			Kind: symptom.NoticeHint, Title: "the secret store " + storeName + " has no such secret", Cause: fmt.Sprintf("%.200q", key),
@@ -199,7 +199,7 @@ func (b *Block) Resolve(ctx context.Context, storeName, name string) (map[string
 		return nil, fmt.Errorf("%w: %w", resource.ErrNoSecretStore, err)
 	}
 	defer open.Release()
-	return open.Component.get(ctx, name, nil)
+	return open.Component.get(ctx, open.Component.target.Unwatched(), name, nil)
 }
 
 // open returns the store with the name. The caller must release it.

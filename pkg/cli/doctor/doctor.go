@@ -65,6 +65,8 @@ type Summary struct {
 	Infos    int `json:"infos"`
 	Warnings int `json:"warnings"`
 	Errors   int `json:"errors"`
+	// NotChecked counts the findings about something that could not be examined, whatever their level.
+	NotChecked int `json:"notChecked"`
 	// Fixable counts the findings that Repair can fix.
 	Fixable int `json:"fixable"`
 }
@@ -82,6 +84,9 @@ func Summarize(findings []Finding) Summary {
 			s.Warnings++
 		default:
 			s.Errors++
+		}
+		if f.NotChecked != "" {
+			s.NotChecked++
 		}
 		if f.Fixable {
 			s.Fixable++

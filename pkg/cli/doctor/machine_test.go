@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/embed/embedtest"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -267,6 +268,10 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 		{"an app that listens elsewhere", "sidecars", func(m testMachine) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, AppPort: servers.FreePortNumber(m.t)})
 		}, Warning, "the app orders does not listen on port ", "--app-port PORT", false},
+		{"an app in a crash loop", "sidecars", func(m testMachine) {
+			history := map[string]string{apps.HistoryKey: (&apps.History{Failures: 2}).JSON()}
+			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, AppPort: servers.FreePortNumber(m.t), Extended: history})
+		}, Warning, "because it keeps crashing", "dapr logs --app-id orders", false},
 		{"a mistake in a component", "resources", func(m testMachine) {
 			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), strings.Replace(yamlOf("s", "state.redis", "[]"), "metadata: []", "metdata: [{name: enableTLS}]", 1))
 		}, Error, "did you mean metadata?", "edit line 7 of ", false},

@@ -129,6 +129,9 @@ func (m *Machine) checkApp(ctx context.Context, i instances.Instance) []Finding 
 		return []Finding{appExited(i.AppID, code)}
 	case err == nil:
 		return nil
+	case history.Loops(m.Now()):
+		return []Finding{warn("the app %s does not listen on port %d, because it keeps crashing", i.AppID, i.AppPort).
+			WithFix("fix the cause; for details: dapr logs --app-id %s", i.AppID)}
 	case history.InTime(m.Now()):
 		return []Finding{info("the app %s does not listen on port %d yet, because it is starting", i.AppID, i.AppPort)}
 	}

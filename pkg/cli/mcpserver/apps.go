@@ -42,11 +42,12 @@ func (c *call) system(ctx context.Context) (attention.System, error) {
 }
 
 func needsAttention(ctx context.Context, c *call, in paged) (response, error) {
-	var findings, items []attention.Item
+	var examined *attention.Findings
+	var items []attention.Item
 	var pending bool
 	var group panics.Group
 	group.Go(func() error {
-		findings = attention.OfFindings(attention.Examine(ctx, c.Source, "dapr doctor").In(c.Namespace))
+		examined = attention.Examine(ctx, c.Source, "dapr doctor").In(c.Namespace)
 		return nil
 	})
 	s, err := c.system(ctx)
@@ -57,13 +58,16 @@ func needsAttention(ctx context.Context, c *call, in paged) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	items = append(items, findings...)
+	items = append(items, attention.OfFindings(examined)...)
 	a := response{
 		title: fmt.Sprintf("Found %s among %s, errors first.", quantity.Count(len(items), "problem"), quantity.Count(len(s.Rows), "app")),
 		whole: `The call in "details" has more.`, next: `Make the call in the field "details" of an item.`,
 	}
 	if slices.ContainsFunc(items, func(i attention.Item) bool { return i.View == "traces" }) {
 		a.next += " After a fix, calls still count as failing until one succeeds, or for some minutes: compare the times of their traces."
+	}
+	if n := len(examined.NotChecked); n > 0 {
+		a.title += fmt.Sprintf(` %s could not be completed, and "dapr doctor" says why.`, quantity.Count(n, "check"))
 	}
 	if pending {
 		a.omitted = "the apps that are starting, or whose sidecars have not responded. Repeat the call."

@@ -67,6 +67,14 @@ func ErrorCode(err error) string {
 	return ""
 }
 
+// IsUnanswered reports whether a call has timed out, or has failed in the sidecar or in a server behind it. err may be nil.
+func IsUnanswered(err error) bool {
+	if refusal, ok := errors.AsType[*refusalError](err); ok && refusal.meaning == nil {
+		return refusal.status >= http.StatusInternalServerError && refusal.status != http.StatusNotImplemented
+	}
+	return errors.Is(err, errNoResponse) || errors.Is(err, context.DeadlineExceeded)
+}
+
 // send sends a request, and returns the response whatever its status. The caller closes the body.
 func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+cmp.Or(c.host, "localhost")+r.path, bytes.NewReader(r.body))

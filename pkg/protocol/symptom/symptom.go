@@ -44,6 +44,9 @@ const (
 	// Refused stands for the requests that the sidecar's API refuses. Its Reason is the operation, such as "SaveState",
 	// and its Name the component, if the requests name one that the app has.
 	Refused Kind = "refused"
+	// Requests stands for an operation of the sidecar's API that keeps failing, if no other symptom says why. Its Reason and
+	// Name are those of Refused.
+	Requests Kind = "requests"
 	// Logged is an error that the sidecar logs again and again. Its Name is the start of the message.
 	Logged Kind = "logged"
 )
@@ -128,6 +131,8 @@ type Symptom struct {
 	Count int       `json:"count,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 	Last  time.Time `json:"last,omitzero"`
+	// Always says that every call has failed for Patience or longer, and that the last has just done so.
+	Always bool `json:"always,omitempty"`
 	// Attempts is how often the event with the last Error has failed, on all replicas if its broker counts that. It is
 	// zero for other work.
 	Attempts int `json:"attempts,omitempty"`

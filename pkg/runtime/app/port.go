@@ -155,7 +155,7 @@ func (c *Channel) noteClosed(delay time.Duration) {
 	}
 	if !p.down.Load() && time.Since(p.closedSince) >= delay {
 		p.down.Store(true)
-		c.options.Logger.Info(c.Describe(Down) + ", so its work goes to other replicas, or waits")
+		c.options.Logger.Info(c.Describe(Down) + ", so this replica gets no new work")
 		c.changed.fire()
 	}
 	goroutine.Wake(p.suspect) // Watch must notice when the port opens, also if this result was overtaken by a newer one.

@@ -1,11 +1,12 @@
 // Package diagnostics remembers what has failed last in a sidecar, how often and since when, and serves the part of that
-// which has lasted. Of work that succeeds, it keeps only the secrets that the app has read, to hide them in all of that.
+// which has lasted. Of work that succeeds, it keeps only which targets respond, and the secrets that the app has read, to hide them.
 package diagnostics
 
 import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,8 @@ const (
 	// Failures without a later success are forgotten after keepFailures, and dropped events after
 	// keepDrops. No success follows a line of the log, so those are forgotten sooner.
 	keepFailures, keepDrops, keepLogged = 5 * time.Minute, time.Hour, time.Minute
+	// keepAlways is how long after its last failure a streak still says that every call fails. The user may have fixed it since.
+	keepAlways = time.Minute
 	// maxSubjects limits the subjects of one kind, whose names callers may choose, and maxItems the items of a subject.
 	maxSubjects, maxItems = 100, 32
 	// maxStored limits a text in memory, and maxShown one in a report, in characters.
@@ -35,11 +38,13 @@ type Recorder struct {
 	subscriptions     func() []symptom.Subscription
 	appIsDown         func() bool
 
-	// failing counts the subjects that a success can clear, so that a healthy sidecar takes no lock. refusing counts
-	// those of the kind Refused instead, which no other work has to look for.
+	// failing counts the subjects that a success can clear, so that a healthy sidecar does not take mu. refusing counts
+	// those of the kinds Refused and Requests instead, which no other work has to look for.
 	failing, refusing atomic.Int64
 	components        atomic.Pointer[map[string]bool]
 	secrets           servedSecrets
+	names             publicNames
+	targets           targets
 
 	mu     sync.RWMutex
 	byKind map[symptom.Kind]map[symptom.Subject]*failures
@@ -74,6 +79,16 @@ type streak struct {
 
 func (s *streak) symptom(of symptom.Subject) symptom.Symptom {
 	return symptom.Symptom{Subject: of, Error: s.err, Count: s.count, Attempts: s.attempts, Since: s.since, Last: s.last}
+}
+
+// persists reports whether failures have kept coming for symptom.Patience, unlike a burst, and are not forgotten yet.
+func (s *streak) persists(now time.Time) bool {
+	return s.count >= repeats && s.last.Sub(s.since) >= symptom.Patience && now.Sub(s.last) <= keepFailures
+}
+
+// isCurrent reports whether a streak persists and has just grown.
+func (s *streak) isCurrent(now time.Time) bool {
+	return s.persists(now) && now.Sub(s.last) <= keepAlways && !s.isOverdue(now)
 }
 
 func (s *streak) isOverdue(now time.Time) bool { return !s.overdue.IsZero() && now.After(s.overdue) }
@@ -149,6 +164,7 @@ func (r *Recorder) add(s symptom.Subject, item string, err error, shown urgency)
 	f := r.byKind[s.Kind][s]
 	if f == nil {
 		r.makeRoom(s.Kind)
+		r.learnNames(s)
 		f = &failures{items: make(map[string]*streak)}
 		r.byKind[s.Kind][s] = f
 		r.count(s.Kind, 1)
@@ -214,7 +230,7 @@ func (r *Recorder) remove(s symptom.Subject) {
 
 func (r *Recorder) count(kind symptom.Kind, n int64) {
 	switch {
-	case kind == symptom.Refused:
+	case kind == symptom.Refused, kind == symptom.Requests:
 		r.refusing.Add(n)
 	case keepOf(kind) == keepFailures: // no success clears the other kinds
 		r.failing.Add(n)
@@ -238,11 +254,35 @@ func (r *Recorder) lasting() (found []symptom.Symptom) {
 			}
 			maps.DeleteFunc(f.items, func(_ string, s *streak) bool { return now.Sub(s.last) > keep })
 			if worst := f.worst(kind, now); worst != nil {
-				found = append(found, worst.symptom(s))
+				one := worst.symptom(s)
+				one.Always = f.failsAlways(kind, now)
+				found = append(found, one)
 			}
 		}
 	}
+	for _, s := range r.targets.symptoms(now) {
+		i := slices.IndexFunc(found, func(other symptom.Symptom) bool { return other.Subject == s.Subject })
+		switch {
+		case i < 0:
+			found = append(found, s)
+		case s.Always && !found[i].Always:
+			found[i] = s
+		}
+	}
 	return found
+}
+
+// failsAlways returns Symptom.Always. The items of a component are its operations, each of which must work.
+func (f *failures) failsAlways(kind symptom.Kind, now time.Time) bool {
+	if keepOf(kind) != keepFailures { // no success ends the streaks of the other kinds
+		return false
+	}
+	for _, operation := range f.items {
+		if kind == symptom.Component && operation.isCurrent(now) {
+			return true
+		}
+	}
+	return f.all.isCurrent(now)
 }
 
 func keepOf(kind symptom.Kind) time.Duration {
@@ -260,7 +300,8 @@ func keepOf(kind symptom.Kind) time.Duration {
 func (f *failures) worst(kind symptom.Kind, now time.Time) (worst *streak) {
 	consider := func(s *streak) {
 		until := now
-		if kind == symptom.Logged { // silence is its only sign of recovery
+		// Silence is the only sign that the log has recovered, and an operation of the API may be used rarely.
+		if kind == symptom.Logged || kind == symptom.Requests {
 			until = s.last
 		}
 		lasts := s.urgent || s.count >= repeats && until.Sub(s.since) >= symptom.Patience

@@ -80,6 +80,12 @@ func mayQuoteError(record slog.Record) bool {
 
 // hideIn returns a copy of a record without the served secrets in its message and its attributes.
 func (r *Recorder) hideIn(record slog.Record) slog.Record {
+	record.Attrs(func(a slog.Attr) bool {
+		if a.Key == "topic" {
+			r.AddPublicName(a.Value.String())
+		}
+		return true
+	})
 	clean := slog.NewRecord(record.Time, record.Level, r.Hide(record.Message), record.PC)
 	record.Attrs(func(a slog.Attr) bool {
 		text := a.Value.Resolve().String()

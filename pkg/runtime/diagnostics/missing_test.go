@@ -28,3 +28,10 @@ func TestWhatIsMissingIsReportedAtOnce(t *testing.T) {
 		require.Empty(t, r.Report(t.Context()).Missing)
 	})
 }
+
+func TestAnAddedComponentEndsItsSymptom(t *testing.T) {
+	r := diagnostics.New(slog.New(slog.DiscardHandler))
+	r.Broken(symptom.Subject{Kind: symptom.Component, Name: "ledger"}, "", errDown)
+	r.SetComponents(map[string]bool{"ledger": true})
+	require.Empty(t, r.Report(t.Context()).Symptoms)
+}

@@ -81,6 +81,9 @@ func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 		if s.Kind == symptom.Refused && slices.ContainsFunc(all, func(other symptom.Symptom) bool { return explainsRefusal(other, s) }) {
 			continue
 		}
+		if s.Kind == symptom.Requests && slices.ContainsFunc(all, func(other symptom.Symptom) bool { return explainsRequests(other, s) }) {
+			continue
+		}
 		s.Name = r.Shown(s.Name)
 		s.Error = r.shownError(s)
 		report.Symptoms = append(report.Symptoms, s)

@@ -8,10 +8,16 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/protocol/apierror"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
+	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 )
 
 // SetComponents replaces the names of the app's components. The caller must not change the map afterwards.
 func (r *Recorder) SetComponents(names map[string]bool) {
+	for name := range names {
+		if !r.isComponent(name) { // Its calls may have failed because the app lacked it.
+			r.clear(symptom.Subject{Kind: symptom.Component, Name: name}, "")
+		}
+	}
 	r.components.Store(&names)
 	r.forgetMissing(func(s symptom.Subject, _ time.Time) bool { return s.Kind == symptom.Component && names[s.Name] })
 }
@@ -24,28 +30,45 @@ func (r *Recorder) isComponent(name string) bool {
 // Refusing reports whether recording an accepted request can have an effect.
 func (r *Recorder) Refusing() bool { return r != nil && r.refusing.Load() > 0 }
 
-// RecordRequest notes how a request to the API has ended. operation must come from a fixed set. component is what the
-// request names, and counts only if the app has such a component, so callers cannot create subjects. err is nil for a
-// success. relayed is true for service invocation, whose statuses come from another app.
-func (r *Recorder) RecordRequest(operation, component string, err error, relayed bool) {
+// Request is a request to the API that has ended.
+type Request struct {
+	// Operation must come from a fixed set.
+	Operation string
+	// Component is what the request names. It counts only if the app has such a component, so callers cannot create subjects.
+	Component string
+	// Err is nil for a success.
+	Err error
+	// IsRelayed is true for service invocation, whose statuses come from another app.
+	IsRelayed bool
+	// WasLeftWaiting says that the operation waits for as long as its caller likes, and that the caller has left.
+	WasLeftWaiting bool
+}
+
+// RecordRequest notes how a request to the API has ended.
+func (r *Recorder) RecordRequest(req Request) {
 	if r == nil {
 		return
 	}
-	if !r.isComponent(component) {
-		component = ""
+	refused := symptom.Subject{Kind: symptom.Refused, Reason: req.Operation}
+	if r.isComponent(req.Component) {
+		refused.Name = strings.Clone(req.Component) // the subject must not keep the request in memory
 	}
-	s := symptom.Subject{Kind: symptom.Refused, Name: component, Reason: operation}
-	verdict := VerdictOf(err, relayed)
-	if err != nil && r.Notifies() {
-		r.notifyOfRefusal(operation, verdict, apierror.From(err))
+	failed := refused
+	failed.Kind = symptom.Requests
+	verdict := VerdictOf(req.Err, req.IsRelayed)
+	if req.Err != nil && r.Notifies() {
+		r.notifyOfRefusal(req.Operation, verdict, apierror.From(req.Err))
 	}
-	switch verdict {
-	case Accepted:
-		r.clear(s, "")
-	case Refused:
-		s.Name = strings.Clone(component) // the subject must not keep the request in memory
-		r.add(s, "", errors.New(apierror.From(err).Message), ifItLasts)
-	case Unknown:
+	switch {
+	case verdict == Accepted:
+		r.clear(refused, "")
+		r.clear(failed, "")
+	case verdict == Refused:
+		r.add(refused, "", errors.New(apierror.From(req.Err).Message), ifItLasts)
+	case req.WasLeftWaiting, errclass.IsHarmless(req.Err):
+		r.clear(failed, "")
+	default:
+		r.add(failed, "", errors.New(apierror.From(req.Err).Message), ifItLasts)
 	}
 }
 
@@ -89,4 +112,17 @@ func explainsRefusal(other, refused symptom.Symptom) bool {
 		return strings.Contains(refused.Error, other.Name)
 	}
 	return other.Name == refused.Name && strings.Contains(refused.Error, other.Error)
+}
+
+// explainsRequests reports whether another symptom names the component or the actor type at which requests fail.
+func explainsRequests(other, requests symptom.Symptom) bool {
+	switch other.Kind {
+	case symptom.Component, symptom.Rejected, symptom.Saturated:
+		// The requests for actors and workflows do not name their store.
+		return other.Name == requests.Name || requests.Name == "" && other.Always
+	case symptom.Actor:
+		return strings.Contains(requests.Reason, "Actor")
+	default:
+		return false
+	}
 }

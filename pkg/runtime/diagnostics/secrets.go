@@ -111,7 +111,7 @@ func spellingsOf(value string) *secrettext.Values {
 func (r *Recorder) Hides() bool { return r != nil && r.secrets.reads.Load() > 0 }
 
 // Hide returns the text without the secrets that were served. Its cost grows with their number, so it is for failures.
-// "localhost" and the names of the app's components stay readable.
+// Public names stay readable: "localhost", app IDs, topics, actor types, activities and the app's components.
 func (r *Recorder) Hide(text string) string {
 	if !r.Hides() {
 		return text
@@ -119,12 +119,13 @@ func (r *Recorder) Hide(text string) string {
 	r.secrets.mu.RLock()
 	all := slices.Clone(r.secrets.bySize)
 	r.secrets.mu.RUnlock()
+	hidden := text
 	for _, secret := range all {
-		if secret.value != "localhost" && !r.isComponent(secret.value) && secret.spellings() != nil {
-			text = hideStart(secret.spellings().Hide(text), secret.value)
+		if secret.spellings() != nil {
+			hidden = hideStart(secret.spellings().Hide(hidden), secret.value)
 		}
 	}
-	return text
+	return r.withPublicNames(text, hidden)
 }
 
 // hideStart hides the start of a secret at which the text was cut, before an ellipsis or at its end. For the secret

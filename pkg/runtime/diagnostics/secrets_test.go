@@ -92,3 +92,13 @@ func BenchmarkLogWithServedSecrets(b *testing.B) {
 		})
 	}
 }
+
+func TestASecretDoesNotHideAPublicName(t *testing.T) {
+	r := diagnostics.New(telemetry.Discard())
+	serve(r, "payments", "postgres://orders:orders@localhost:5432/orders", "payments-x8Kq2mZpL0vR")
+	r.Broken(symptom.Subject{Kind: symptom.Calls, Name: "payments"}, "", errDown)
+	r.Record(symptom.Subject{Kind: symptom.Events, Topic: "web-orders"}, "", errDown)
+	assert.Equal(t, "payments", r.Report(t.Context()).Symptoms[0].Name)
+	assert.Equal(t, "payments refuses *** on web-orders", r.Hide("payments refuses payments-x8Kq2mZpL0vR on web-orders"))
+	assert.Equal(t, "no login with ***", r.Hide("no login with orders"))
+}

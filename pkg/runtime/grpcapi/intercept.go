@@ -50,7 +50,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		err = request.End(err)
 		returnTrace(admitted)
 	}
-	s.recordCall(ctx, info.FullMethod, req, err)
+	s.recordCall(ctx, info.FullMethod, req, waitsForWorkflow(info.FullMethod), err)
 	err = s.status(ctx, set, info.FullMethod, err)
 	end(err)
 	if set.Metrics != nil {
@@ -81,7 +81,7 @@ func (s *Server) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 	if refusal := counted.refusal.Load(); refusal != nil {
 		err = *refusal // the handler may have seen only the end of its context
 	}
-	s.recordCall(ctx, info.FullMethod, counted.request(), err)
+	s.recordCall(ctx, info.FullMethod, counted.request(), true, err)
 	err = s.status(ctx, set, info.FullMethod, err)
 	end(err)
 	if set.Metrics != nil {

@@ -3,26 +3,46 @@ package grpcapi
 import (
 	"context"
 	"path"
+	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 )
 
-// recordCall notes for the symptoms how a call has ended. request is its first message, or nil.
-func (s *Server) recordCall(ctx context.Context, fullMethod string, request any, err error) {
+// recordCall notes for the symptoms how a call has ended. request is its first message, or nil. mayWait is true for a
+// call that a healthy client may leave before it ends.
+func (s *Server) recordCall(ctx context.Context, fullMethod string, request any, mayWait bool, err error) {
 	if s.symptoms == nil || err == nil && !s.symptoms.Refusing() || isIntrospection(ctx) {
 		return
 	}
 	m, known := s.methods[fullMethod]
 	if !known { // the caller has chosen the name, and the call goes to an app
-		s.symptoms.RecordRequest("gRPC proxying", "", err, true)
+		s.symptoms.RecordRequest(diagnostics.Request{Operation: "gRPC proxying", Err: err, IsRelayed: true})
 		return
 	}
 	component := ""
 	if message, ok := request.(proto.Message); ok {
 		component = componentOf(message.ProtoReflect())
 	}
-	s.symptoms.RecordRequest(path.Base(fullMethod), component, err, m.operation.Group == proxied.Group)
+	s.symptoms.RecordRequest(diagnostics.Request{
+		Operation: path.Base(fullMethod), Component: component, Err: err,
+		IsRelayed: m.operation.Group == proxied.Group, WasLeftWaiting: mayWait && hasLeft(ctx),
+	})
+}
+
+// waitsForWorkflow reports whether a method responds only when a workflow instance has started or ended.
+func waitsForWorkflow(fullMethod string) bool {
+	return strings.HasPrefix(path.Base(fullMethod), "WaitForInstance")
+}
+
+// hasLeft reports whether the client has canceled a call, or its deadline has passed.
+func hasLeft(ctx context.Context) bool {
+	deadline, hasDeadline := ctx.Deadline()
+	isLate := hasDeadline && !time.Now().Before(deadline)
+	return isLate || ctx.Err() != nil
 }
 
 var (

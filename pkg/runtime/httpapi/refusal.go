@@ -54,5 +54,7 @@ func (a *api) recordRequest(rec *recorder, r *http.Request) {
 	_, rest, _ := strings.Cut(route.Path, "{")
 	parameter, _, _ := strings.Cut(rest, "}")
 	r.Pattern = route.Path
-	a.o.Symptoms.RecordRequest(cmp.Or(route.Name, route.Path), Param(r, parameter), rec.err, route.Group == invokeGroup)
+	a.o.Symptoms.RecordRequest(diagnostics.Request{
+		Operation: cmp.Or(route.Name, route.Path), Component: Param(r, parameter), Err: rec.err, IsRelayed: route.Group == invokeGroup,
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/svid"
@@ -55,6 +56,9 @@ type Target struct {
 	driver   bool         // a panic becomes an error, even without a timeout
 	identity *svid.Source // for a driver's authentication; may be nil
 	recorded recorded
+	// isWatched makes the symptoms follow the calls that do not fail too. pace is how soon those get a response.
+	isWatched bool
+	pace      diagnostics.Pace
 
 	queue *admission.Queue // nil unless the target is a component
 	// timeoutIncludesWait is set for a declared timeout without retries, which includes a request's wait in the queue.
@@ -75,6 +79,8 @@ func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeys
 		Secrets:  spec.Hider(),
 		recorded: recordedAs(rules, symptom.Component, spec.Name),
 		queue:    rules.Admission().Queue(spec.Name),
+
+		isWatched: true,
 	}
 }
 
@@ -93,6 +99,7 @@ func FromComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, met
 	return &Target{
 		Metrics: metrics, Declared: func() *resiliency.Policies { return rules.For(target) },
 		Fault: Inject(hooksOf(rules), testapi.Site{Name: spec.Name}), recorded: recordedAs(rules, symptom.Events, spec.Name),
+		isWatched: spec.Category() == "bindings", pace: diagnostics.Handler, // A subscription follows its handlers itself.
 	}
 }
 
@@ -133,8 +140,10 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 		return f(ctx)
 	}
 	start := time.Now()
+	call := t.begin(ctx, operation)
 	result, err := queued(ctx, start, t, f)
 	if t.hasRefused(err) { // the component has not failed, and its queue reports the refusal
+		call.GivenUp()
 		return result, err
 	}
 	if t.driver && errors.Is(err, context.DeadlineExceeded) { // the driver may have a timeout of its own
@@ -144,6 +153,7 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 		t.Metrics.Record(operation, start, err)
 	}
 	err = t.Secrets.Err(err)
+	end(ctx, call, err)
 	t.record(ctx, operation, err)
 	return result, err
 }

@@ -27,6 +27,35 @@ func recordedAs(rules *resiliency.Rules, kind symptom.Kind, name string) recorde
 	return recorded{rules.Symptoms, symptom.Subject{Kind: kind, Name: name}}
 }
 
+// Unwatched returns a copy of the target for the sidecar's own lookups, which say nothing about what the app finds.
+func (t *Target) Unwatched() *Target {
+	unwatched := *t
+	unwatched.isWatched = false
+	return &unwatched
+}
+
+// begin notes the start of an attempt, so that a target that hangs has a symptom whoever gives up first.
+func (t *Target) begin(ctx context.Context, operation int) diagnostics.Call {
+	if !t.isWatched || symptom.IsIntrospection(ctx) {
+		return diagnostics.Call{}
+	}
+	return t.recorded.in.Begin(t.recorded.as, operation, t.pace)
+}
+
+// end ends the result of begin.
+func end(ctx context.Context, call diagnostics.Call, err error) {
+	switch {
+	case err == nil:
+		call.Served()
+	case errors.Is(err, errclass.Missing):
+		call.Missed(err, true)
+	case ctx.Err() != nil:
+		call.GivenUp()
+	default:
+		call.Failed()
+	}
+}
+
 // record notes the result of an attempt. Each operation is recorded separately, so that reads do not hide
 // failing writes.
 func (t *Target) record(ctx context.Context, operation int, err error) {

@@ -29,15 +29,15 @@ const (
 	attentionTimeout = 30 * time.Second
 )
 
-// attention returns what needs attention in each namespace with apps. Only an app without a ready replica is an
-// error, because the exit code tells scripts whether the installation works.
+// attention returns what needs attention in each namespace with apps. Only an app without a ready replica, and
+// what fails at every call, is an error, because the exit code tells scripts whether the installation works.
 func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, attentionTimeout)
 	defer cancel()
 	isGiven := opts.namespace != ""
 	src, err := sourceflags.Monitored(ctx, opts.Factory, cmp.Or(opts.namespace, "default"), isGiven)
 	if err != nil {
-		return nil // the checks have reported it
+		return []doctor.Finding{findingOf(attention.Unread("the apps", err, attention.Place{View: attention.Diagnostics}), source.Source{Namespace: "default"})}
 	}
 	if !src.InCluster() { // the command changes nothing
 		src.KeepEnded = true
@@ -49,6 +49,7 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 		namespaces, _ = src.Namespaces(ctx) // without the right to list them, it returns the user's own
 	}
 	hasApps := false
+	own := src.Namespace
 	for _, src.Namespace = range namespaces {
 		s, err := attention.Look(ctx, src, new(traffic.Monitor))
 		var items []attention.Item
@@ -60,16 +61,25 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 			items, _ = s.List(ctx, src)
 		}
 		if !src.InCluster() { // The check of a cluster uses the status of pods, which needs fewer permissions.
-			found = append(found, outages(s.Rows, src)...)
+			found = append(found, outages(withoutForeignCrashes(s.Rows, own, src.Namespace), src)...)
 		}
 		for _, item := range items {
 			found = append(found, findingOf(item, src))
 		}
 	}
-	if hasApps && !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Level == doctor.Warning }) {
+	if hasApps && !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Level == doctor.Warning || f.Level == doctor.Error }) {
 		found = append(found, doctor.Finding{Check: attentionCheck, Level: doctor.OK, Found: "nothing that was read of the running apps needs attention"})
 	}
 	return found
+}
+
+// withoutForeignCrashes leaves out the apps whose runs have ended, if the command is about a project or a namespace other
+// than theirs. They remain warnings.
+func withoutForeignCrashes(apps []attention.App, own, namespace string) []attention.App {
+	if own == namespace || own == "default" {
+		return apps
+	}
+	return slices.DeleteFunc(slices.Clone(apps), func(app attention.App) bool { return app.Health.State == attention.Crashed })
 }
 
 func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
@@ -129,10 +139,15 @@ func findingOf(item attention.Item, src source.Source) doctor.Finding {
 	for _, line := range item.Lines {
 		f.Lines = append(f.Lines, secrettext.Mask(line))
 	}
-	if item.Unknown { // the user may only lack a token or a right
-		f.Level = doctor.Info
-		f.NotChecked = item.Unread
+	f.NotChecked = item.Unread
+	if item.Unknown {
 		f.Found = "Could not read " + item.Unread
+	}
+	switch {
+	case item.Fails:
+		f.Level = doctor.Error
+	case item.Unknown && !item.Unanswered: // the user may only lack a token or a right
+		f.Level = doctor.Info
 	}
 	if src.Namespace != "default" {
 		f.Found += " (namespace " + src.Namespace + ")"

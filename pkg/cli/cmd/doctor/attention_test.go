@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/attention"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
@@ -22,7 +24,7 @@ func TestTheVerdictWaitsForASelfHostedApp(t *testing.T) {
 	}{
 		"it becomes ready":    {startsFor: 3 * time.Second, waits: 3 * time.Second},
 		"it never listens":    {startsFor: symptom.Patience, waits: symptom.Patience, then: attention.App{Down: true}, want: doctor.Summary{Errors: 1}},
-		"it keeps restarting": {startsFor: time.Hour, waits: startWait + startPoll, want: doctor.Summary{Infos: 1}},
+		"it keeps restarting": {startsFor: time.Hour, waits: startWait + startPoll, want: doctor.Summary{Infos: 1, NotChecked: 1}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -37,4 +39,32 @@ func TestTheVerdictWaitsForASelfHostedApp(t *testing.T) {
 			require.Equal(t, c.waits, time.Since(began), name)
 		})
 	}
+}
+
+func TestTheExitCodeOfWhatNeedsAttention(t *testing.T) {
+	failing := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Component, Name: "store"}}
+	always := failing
+	always.Always = true
+	for name, c := range map[string]struct {
+		item attention.Item
+		want error
+	}{
+		"some calls fail":     {attention.OfSymptom("shop", failing), nil},
+		"every call fails":    {attention.OfSymptom("shop", always), cmdutil.ErrSilent},
+		"a store hangs":       {attention.Unread("the workflows", context.DeadlineExceeded, attention.Place{}), &cmdutil.ExitError{Code: 2}},
+		"the token is absent": {attention.Unread("the workflows", errors.New("set DAPR_API_TOKEN"), attention.Place{}), nil},
+	} {
+		r := report{Findings: []doctor.Finding{findingOf(c.item, source.Source{})}}
+		r.Summary = doctor.Summarize(r.Findings)
+		require.Equal(t, c.want, r.exit(), name)
+		require.NotEqual(t, cmdutil.Success, verdict(r.Summary), name)
+		require.NotContains(t, sentence(r.Summary, false), "No problems", name)
+	}
+}
+
+func TestTheCrashOfAnotherProjectIsNoError(t *testing.T) {
+	crashed := []attention.App{{Down: true, Health: attention.Health{State: attention.Crashed}}}
+	require.Empty(t, withoutForeignCrashes(crashed, "shop", "trial"))
+	require.Len(t, withoutForeignCrashes(crashed, "shop", "shop"), 1)
+	require.Len(t, withoutForeignCrashes(crashed, "default", "trial"), 1, "outside a project, the command is about all")
 }

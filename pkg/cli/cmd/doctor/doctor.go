@@ -48,7 +48,7 @@ With --sidecars, check that each address has a sidecar, such as one in a contain
 
 In all modes, the command also lists what needs attention in the running apps, as the
 dashboard does: work that keeps failing, stopped backlogs, and lost or unconsumed events.
-These findings are warnings.
+These findings are warnings, unless every call fails or a component's server is down.
 
 With --production, also warn where the cluster departs from the production guide:
 replicas and their nodes, memory requests, mTLS, NetworkPolicies, monitoring and
@@ -59,7 +59,8 @@ makes the fixes that cannot lose data, and checks again. Without it, nothing is
 changed.
 
 The exit code is 1 when there are errors, such as an app without a ready replica
-or in a crash loop. Warnings do not change it. The last line names what could not be checked.
+or in a crash loop. Otherwise it is 2 if a check has timed out or failed. Other warnings
+do not change it. The last line names what could not be checked.
 
 The command waits for apps that start or restart: 30 seconds, up to two minutes for a
 build, or about a minute in a cluster. There it reads each pod's API token from its
@@ -130,8 +131,20 @@ func doctorRun(ctx context.Context, opts *doctorOptions) error {
 	if err := opts.show(r); err != nil {
 		return err
 	}
-	if r.Summary.Errors > 0 {
+	return r.exit()
+}
+
+// exitInconclusive is the exit code without errors if a check has got no answer.
+const exitInconclusive = 2
+
+// exit returns the error that sets the exit code. What the user may not see, or has not waited for, is only an info.
+func (r report) exit() error {
+	isInconclusive := func(f doctor.Finding) bool { return f.NotChecked != "" && f.Level == doctor.Warning }
+	switch {
+	case r.Summary.Errors > 0:
 		return cmdutil.ErrSilent
+	case slices.ContainsFunc(r.Findings, isInconclusive):
+		return &cmdutil.ExitError{Code: exitInconclusive}
 	}
 	return nil
 }
@@ -249,15 +262,18 @@ func verdict(s doctor.Summary) cmdutil.Status {
 	switch {
 	case s.Errors > 0:
 		return cmdutil.Failure
-	case s.Warnings > 0:
+	case s.Warnings > 0, s.NotChecked > 0:
 		return cmdutil.Warning
 	}
 	return cmdutil.Success
 }
 
 func sentence(s doctor.Summary, fixed bool) string {
-	if s.Errors+s.Warnings == 0 {
+	if s.Errors+s.Warnings+s.NotChecked == 0 {
 		return "No problems found"
+	}
+	if s.Errors+s.Warnings == 0 {
+		return "The result is incomplete"
 	}
 	text := fmt.Sprintf("%s, %s", number(s.Errors, "error"), number(s.Warnings, "warning"))
 	if s.Fixable > 0 && !fixed {

@@ -104,6 +104,6 @@ func TestTheLastLineNamesWhatWasNotChecked(t *testing.T) {
 	for _, what := range []string{"encryption", "", "encryption", "the app shop"} {
 		found = append(found, doctor.Finding{Level: doctor.Info, NotChecked: what})
 	}
-	require.NoError(t, opts.show(report{Findings: found}))
-	require.Regexp(t, `No problems found; not checked: encryption, the app shop\n$`, out.String())
+	require.NoError(t, opts.show(report{Findings: found, Summary: doctor.Summarize(found)}))
+	require.Regexp(t, `The result is incomplete; not checked: encryption, the app shop\n$`, out.String())
 }

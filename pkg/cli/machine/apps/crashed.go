@@ -34,7 +34,7 @@ func KeepCrash(l layout.Layout, a Inactive) error {
 	return atomicfile.WriteFile(filepath.Join(crashDir(l), fmt.Sprintf("%x%s", name[:16], noteSuffix)), data, 0o600)
 }
 
-// Crashed returns the apps of KeepCrash, and removes the notes that have expired.
+// Crashed returns the apps of KeepCrash, and removes the notes that have expired or whose project is deleted.
 func Crashed(l layout.Layout) ([]Inactive, error) {
 	files, err := os.ReadDir(crashDir(l))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -46,13 +46,22 @@ func Crashed(l layout.Layout) ([]Inactive, error) {
 		a, ok := read(path)
 		switch {
 		case !ok, filepath.Ext(path) != noteSuffix:
-		case time.Since(a.RunEnded) > crashMemory:
+		case time.Since(a.RunEnded) > crashMemory, isDeleted(a.RunFile):
 			_ = atomicfile.Remove(path) // the next reader tries again
 		default:
 			all = append(all, a)
 		}
 	}
 	return all, nil
+}
+
+// isDeleted reports whether a run file no longer exists. A single app and a file on standard input have no path.
+func isDeleted(runFile string) bool {
+	if !filepath.IsAbs(runFile) {
+		return false
+	}
+	_, err := os.Stat(runFile)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // ForgetCrashes removes the notes of the crashed apps that match, and returns their IDs.

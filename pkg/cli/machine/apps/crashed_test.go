@@ -1,6 +1,8 @@
 package apps_test
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,4 +28,18 @@ func TestACrashIsKeptForADay(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, all)
 	})
+}
+
+func TestACrashEndsWithItsProject(t *testing.T) {
+	l := layout.Layout{Root: t.TempDir()}
+	runFile := filepath.Join(t.TempDir(), "dapr.yaml")
+	require.NoError(t, os.WriteFile(runFile, nil, 0o600))
+	require.NoError(t, apps.KeepCrash(l, apps.Inactive{ID: "orders", RunFile: runFile, ExitCode: 1}))
+	all, err := apps.Crashed(l)
+	require.NoError(t, err)
+	require.Len(t, all, 1)
+	require.NoError(t, os.Remove(runFile))
+	all, err = apps.Crashed(l)
+	require.NoError(t, err)
+	require.Empty(t, all)
 }

@@ -19,8 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
-	"github.com/hyperdapr/dapr/pkg/text/envfile"
-	"github.com/hyperdapr/dapr/pkg/text/textfile"
 )
 
 // content is the content of a run file.
@@ -150,7 +148,9 @@ type reader struct {
 	home     string
 	lookup   func(name string) (string, bool)
 	envFiles map[string]bool // those that were read
-	warnings []*resource.Error
+	// commonLayer has the variables of the section "common".
+	commonLayer envLayer
+	warnings    []*resource.Error
 	// file is the name of the run file in messages.
 	file string
 	// isSelfHosted says that the apps are about to run on this machine.
@@ -181,8 +181,9 @@ func (r *reader) checkEnv(file, field string, env map[string]string, isolated bo
 	}
 }
 
-// resolve makes the paths of shared fields absolute.
-func (r *reader) resolve(field, base string, s *shared) {
+// resolve makes the paths of shared fields absolute, and adds the variables of envFile to env. It returns where they are from.
+func (r *reader) resolve(field, base string, s *shared) envLayer {
+	layer := envLayer{written: s.Env}
 	s.ConfigFilePath = r.path(field+".configFilePath", base, s.ConfigFilePath, false)
 	s.RuntimePath = r.path(field+".runtimePath", base, s.RuntimePath, true)
 	variables := make(map[string]string)
@@ -190,6 +191,7 @@ func (r *reader) resolve(field, base string, s *shared) {
 		key := fmt.Sprintf("%s.envFile[%d]", field, i)
 		if path = r.path(key, base, strings.TrimSpace(path), false); path != "" {
 			r.readVariables(key, path, variables)
+			layer.files = append(layer.files, path)
 		}
 	}
 	maps.Copy(variables, s.Env)
@@ -205,6 +207,7 @@ func (r *reader) resolve(field, base string, s *shared) {
 		add(fmt.Sprintf("%s.resourcesPaths[%d]", field, i), strings.TrimSpace(path))
 	}
 	add(field+".resourcesPath", s.ResourcesPath)
+	return layer
 }
 
 // notWritten returns the names of the variables whose values are in none of the fields env.
@@ -224,14 +227,9 @@ func notWritten(env []string, fields ...map[string]string) (names []string) {
 
 // readVariables adds the environment variables in a file.
 func (r *reader) readVariables(field, path string, to map[string]string) {
-	text, err := textfile.Read(path)
+	warnings, err := readEnvFile(path, r.lookup, to)
 	if err != nil {
 		r.Problem(field, "%s", err)
-		return
-	}
-	warnings, err := envfile.Parse(string(text), r.lookup, to)
-	if err != nil {
-		r.Problem(field, "%s: %s", path, err)
 	}
 	if r.envFiles[path] { // several apps can share it
 		return
@@ -289,8 +287,9 @@ func (r *reader) existing(field, base, given string) string {
 func (r *reader) app(field, base string, f one, common shared) App {
 	r.Require(field+".appDirPath", f.AppDirPath != "")
 	dir := r.appDir(field+".appDirPath", base, f.AppDirPath)
+	var layer envLayer
 	if dir != "" {
-		r.resolve(field, dir, &f.shared)
+		layer = r.resolve(field, dir, &f.shared)
 		// Files in the app's .dapr directory take precedence over those of the section "common".
 		f.useDefaults(filepath.Join(dir, layout.FolderName), "resources")
 		f.AppID = cmp.Or(f.AppID, filepath.Base(dir))
@@ -339,9 +338,8 @@ func (r *reader) app(field, base string, f one, common shared) App {
 	if f.SchedulerHostAddress != nil {
 		o.SchedulerHostAddress, o.NoScheduler = *f.SchedulerHostAddress, strings.TrimSpace(*f.SchedulerHostAddress) == ""
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.Env)) {
-		o.Env = append(o.Env, name+"="+f.Env[name])
-	}
+	o.Env = asEnviron(f.Env)
+	o.EnvFiles = r.envFilesOf(o.Env, r.commonLayer, layer)
 	return App{
 		RunOptions: o, RuntimePath: f.RuntimePath, Image: f.ContainerImage, CreateService: f.CreateService,
 		RunsOnce:   f.Restart != "" && o.Restart == runner.RestartNever,

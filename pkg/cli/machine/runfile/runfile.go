@@ -156,7 +156,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		file.ProjectDir = dir
 	}
 	r.checkEnv(name, "common", content.Common.Env, content.Isolated)
-	r.resolve("common", dir, &content.Common)
+	r.commonLayer = r.resolve("common", dir, &content.Common)
 	steps := r.steps(dir, content.Steps, content.Common)
 	for i, fields := range content.Apps {
 		field := fmt.Sprintf("apps[%d]", i)

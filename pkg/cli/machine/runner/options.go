@@ -38,6 +38,8 @@ type RunOptions struct {
 	Watchdog []string
 	// Env is the environment of both programs, in the form of os.Environ.
 	Env []string
+	// EnvFiles keeps the part of Env that is from envFiles current at each start of the app. It may be nil.
+	EnvFiles *EnvFiles
 	// Command is the command line of the app. If it is empty, only the sidecar runs.
 	Command []string
 	// Dir is the working directory of both programs; empty means that of this process.

@@ -398,7 +398,7 @@ func (r *run) startApp() error {
 	if path, fallback, _ := lookpath.Find(r.Dir, r.Env, r.Command[0]); fallback {
 		r.warn(fmt.Sprintf("the command %q is not in the app's PATH, so %s runs: add the right directory to that PATH", r.Command[0], path))
 	}
-	cmd := lookpath.Command(r.Dir, r.appEnv(r.ports), r.Command[0], r.Command[1:]...)
+	cmd := lookpath.Command(r.Dir, r.currentAppEnv(), r.Command[0], r.Command[1:]...)
 	app, err := r.launchOnTerminal(cmd)
 	if errors.Is(err, errors.ErrUnsupported) {
 		if err := r.connectInput(cmd); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 )
 
 const (
@@ -27,10 +28,14 @@ type Item struct {
 	Place
 	// Start is the app that its "dapr run -f" can start again, or "".
 	Start string
+	// Fails says that something does not work at all, which is an error for "dapr doctor".
+	Fails bool
 	// Unknown says that something could not be read, which need not be wrong.
 	Unknown bool
 	// Unread names what could not be read.
 	Unread string
+	// Unanswered says that the read has timed out or met a failing server. Otherwise the user may only lack a token or a right.
+	Unanswered bool
 	// NoSuchApp says that the item is about the ID of an app that nobody has seen, and which may be misspelled.
 	NoSuchApp bool
 	// Callee is the app whose log explains failing calls. It is "" if they reach no app of the namespace.
@@ -62,7 +67,11 @@ func place(view string, query ...string) Place { return Place{view, query} }
 
 // Unread returns the item for something that could not be read.
 func Unread(what string, cause any, at Place) Item {
-	return Item{Tone: "warn", Icon: "alert", Title: "Could not read " + what, Text: fmt.Sprint(cause), Place: at, Unknown: true, Unread: what}
+	err, _ := cause.(error)
+	return Item{
+		Tone: "warn", Icon: "alert", Title: "Could not read " + what, Text: fmt.Sprint(cause), Place: at,
+		Unknown: true, Unread: what, Unanswered: sidecarapi.IsUnanswered(err),
+	}
 }
 
 // Sort puts errors before warnings, and otherwise keeps the order.
@@ -91,13 +100,16 @@ func OfApps(rows []App) (found []Item, pending bool) {
 		c.NoSuchApp = row.Health.State == OnlyCalled
 		if c.Unknown {
 			c.Unread = "the app " + row.ID
+			c.Unanswered = slices.ContainsFunc(row.Sidecars, func(s traffic.Sidecar) bool { return s.TimedOut })
 		}
 		if row.Health.needsAttention() {
 			found = append(found, c)
 		}
 		pending = pending || row.Health.isUndecided()
 		if i := slices.IndexFunc(row.Sidecars, func(s traffic.Sidecar) bool { return s.Missing != "" }); i >= 0 {
-			found = append(found, Unread("the traffic of "+row.ID, row.Sidecars[i].Missing, c.Place))
+			item := Unread("the traffic of "+row.ID, row.Sidecars[i].Missing, c.Place)
+			item.Unanswered = row.Sidecars[i].TimedOut
+			found = append(found, item)
 		}
 	}
 	return found, pending

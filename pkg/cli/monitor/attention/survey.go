@@ -35,6 +35,9 @@ func Workflows(ctx context.Context, src source.Source, s System) []Item {
 	for i, id := range ids {
 		group.Go(func() error {
 			found[i] = workflowsOf(ctx, src, id)
+			for j := range found[i] { // The store of an app that starts may not be open yet.
+				found[i][j].Unanswered = found[i][j].Unanswered && !s.row(id).Health.isUndecided()
+			}
 			return nil
 		})
 	}

@@ -37,6 +37,7 @@ func (a App) symptoms() (all []symptom.Symptom) {
 			}
 			merged := &all[i]
 			merged.Count += s.Count
+			merged.Always = merged.Always || s.Always
 			if s.Since.Before(merged.Since) {
 				merged.Since = s.Since
 			}
@@ -127,7 +128,7 @@ func lastError(s symptom.Symptom) string {
 
 // OfSymptom describes a symptom of an app, except one of the kind Calls.
 func OfSymptom(app string, s symptom.Symptom) Item {
-	item := Item{Tone: "bad", Icon: "alert", Place: place("logs", "id", app)}
+	item := Item{Tone: "bad", Icon: "alert", Place: place("logs", "id", app), Fails: s.Always}
 	item.Text = quantity.Count(s.Count, "failure") + " since " + ago(s.Since) + ". " + lastError(s)
 	origin := cmp.Or(s.Topic, s.Name)
 	switch s.Kind {
@@ -140,6 +141,9 @@ func OfSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Refused:
 		item.Icon, item.Place = "traces", place("traces", "app", app, "errors", "1")
 		item.Title = "The sidecar of " + app + " keeps refusing requests" + after(" to ", s.Name) + " (" + s.Reason + ")"
+	case symptom.Requests:
+		item.Icon, item.Place = "traces", place("traces", "app", app, "errors", "1")
+		item.Title = "Requests of " + app + after(" to ", s.Name) + " are failing in its sidecar (" + s.Reason + ")"
 	case symptom.Events:
 		item.Icon, item.Title = "events", "Events from "+origin+" to "+app+" are failing"
 	case symptom.NotReceiving:

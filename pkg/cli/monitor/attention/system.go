@@ -58,7 +58,7 @@ func Look(ctx context.Context, src source.Source, monitor *traffic.Monitor) (s S
 var Surveys = [...]struct {
 	Of   string
 	Find func(context.Context, source.Source, System) []Item
-}{{"topics", Topics}, {"delayed events", OverdueEvents}, {"workflows", Workflows}}
+}{{"topics", Topics}, {"delayed events", OverdueEvents}, {"workflows", Workflows}, {"servers", Servers}}
 
 // Items returns what needs attention, except the items of Surveys. pending means that an app is still starting, or has
 // not responded yet.

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/client/source"
 	"github.com/hyperdapr/dapr/pkg/cli/client/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/monitor/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/protocol/topicapi"
 	"github.com/hyperdapr/dapr/pkg/text/quantity"
@@ -66,9 +67,12 @@ func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded): // A broker that hangs causes no symptom until a call times out.
 		found = append(found, Item{
 			Tone: "warn", Icon: "events", Title: "The topics could not be read in time", Text: "A broker may be down, or hang.", Place: place("events"),
+			Unread: "the topics", Unanswered: true,
 		})
 	case err != nil && expectsLetters:
 		found = append(found, Unread("all dead letters", err, place("events")))
+	case sidecarapi.IsUnanswered(err):
+		found = append(found, Unread("the topics", err, place("events")))
 	}
 	return found
 }

@@ -62,7 +62,9 @@ type Sidecar struct {
 	// Silent is why it does not respond, Unready why it is not ready, and Missing why there are no metadata or
 	// metrics.
 	Silent, Unready, Missing string
-	Metadata                 sidecarapi.Metadata
+	// TimedOut says that a timeout is the cause of Silent or Missing.
+	TimedOut bool
+	Metadata sidecarapi.Metadata
 	// Refuses means that it responds, but withholds its metadata, as it does without the API token.
 	Refuses bool
 	// Workflows is empty without a connected worker.
@@ -208,6 +210,7 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 	}
 	if err != nil {
 		s.Silent = err.Error()
+		s.TimedOut = ctx.Err() != nil
 		return s
 	}
 	var noMetadata error
@@ -217,8 +220,12 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 	if s.Metadata.Workflows.ConnectedWorkers > 0 {
 		_ = c.Workflows(ctx, http.MethodGet, workflowapi.SettingsPath, nil, &s.Workflows) // as for the sessions
 	}
-	if report, err := c.Symptoms(ctx); err == nil && report.Symptoms != nil { // as for the sessions
+	report, noReport := c.Symptoms(ctx)
+	if noReport == nil && report.Symptoms != nil {
 		s.Report = &report
+	}
+	if noMetadata != nil || !sidecarapi.IsUnanswered(noReport) { // Dapr's sidecar has none.
+		noReport = nil
 	}
 	text, err := r.Metrics(ctx)
 	if err == nil {
@@ -229,8 +236,9 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 	} else if r.OnlyAPI {
 		err = nil // The diagnostics say so once, for all apps.
 	}
-	if err := errors.Join(noMetadata, err); err != nil {
+	if err := errors.Join(noMetadata, noReport, err); err != nil {
 		s.Missing = err.Error()
+		s.TimedOut = ctx.Err() != nil
 	}
 	return s
 }
