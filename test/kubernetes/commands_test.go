@@ -54,7 +54,7 @@ func topicCommands(t *testing.T, c cluster) {
 }
 
 func workflowCommands(t *testing.T, c cluster) {
-	id := regexp.MustCompile(`order-0-\d+`).FindString(c.ofCounters(t, "workflow", "list", "--filter-status", "COMPLETED"))
+	id := regexp.MustCompile(`order-\d+-0-\d+`).FindString(c.ofCounters(t, "workflow", "list", "--filter-status", "COMPLETED"))
 	require.NotEmpty(t, id)
 	history := c.ofCounters(t, "workflow", "history", id)
 	require.Contains(t, history, "ExecutionStarted")

@@ -71,7 +71,7 @@ func dashboard(t *testing.T, c cluster) {
 	b.shows("events?_wait=1", ">orders<", "in failed")
 	b.shows("actors?_wait=1", ">counter<", ">clock<")
 	b.shows("jobs?filter=actor/counter&_wait=1", ">tick<", "counter / clock")
-	b.shows("workflows?app=counters&_wait=1", ">order-0-", " total<")
+	b.shows("workflows?app=counters&_wait=1", ">order-", " total<")
 	b.shows("ns/kube-system/?_wait=1", "No pod in the namespace kube-system has a sidecar")
 
 	res, err := b.PostForm(b.address+"app-invoke?id=counters", url.Values{"method": {"healthz"}})

@@ -62,7 +62,7 @@ func TestRoad(t *testing.T) {
 	c.loadServers(t)
 	c.startIngress(t)
 	c.startManagedServers(t)
-	defer c.kubectl(t, "delete", "-f", "testdata/move/postgres.yaml", "-f", sample("redis"))
+	defer c.removeManagedServers(t)
 	r := &reader{cluster: c, engine: e, workDir: c.home, own: strings.NewReplacer(
 		"registry.example.com", c.startRegistry(t, e, "").Host,
 		"--context test", "--context kubeone",
@@ -101,6 +101,10 @@ func (c cluster) startManagedServers(t *testing.T) {
 	c.waitForPod(t, "app=postgres", "1/1")
 	c.sql(t, "CREATE DATABASE sidecars")
 	c.sql(t, "CREATE DATABASE billing")
+}
+
+func (c cluster) removeManagedServers(t *testing.T) {
+	c.kubectl(t, "delete", "-f", "testdata/move/postgres.yaml", "-f", sample("redis"))
 }
 
 func (r *reader) follow(t *testing.T, s road.Step) {

@@ -3,18 +3,10 @@
 package kubernetes
 
 import (
-	"errors"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/test/helpers/baseimages"
-	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
-
-// managedSpace has the servers that stand for a cloud's.
-const managedSpace = "managed"
 
 // wrongServers gives each bundled server an image that does not exist. Kubernetes never replaces such a pod by itself.
 func (s *yearStory) wrongServers(t *testing.T, _ cluster) {
@@ -26,54 +18,30 @@ func (s *yearStory) wrongServers(t *testing.T, _ cluster) {
 	}
 }
 
-func (s *yearStory) managedSQL(t *testing.T, statement string) (string, error) {
+// setLogin stores the URL of a database on the server of startManagedServers.
+func (s *yearStory) setLogin(t *testing.T, key, database string) {
 	t.Helper()
-	return s.tryKubectl(t, "exec", "-n", managedSpace, "postgres", "--", "sh", "-c", `PGPASSWORD=root psql -h 127.0.0.1 -U postgres -Atc "$0"`, statement)
-}
-
-func (s *yearStory) startManagedServers(t *testing.T) {
-	s.kubectl(t, "create", "namespace", managedSpace)
-	s.kubectl(t, "run", "postgres", "-n", managedSpace, "--image", baseimages.Postgres, "--env", "POSTGRES_PASSWORD=root", "--port", "5432", "--expose")
-	s.kubectl(t, "run", "redis", "-n", managedSpace, "--image", baseimages.Redis, "--port", "6379", "--expose", "--",
-		"redis-server", "--protected-mode", "no", "--appendonly", "yes")
-	eventually.NoError(t, 2*time.Minute, func() error {
-		if out, err := s.managedSQL(t, "SELECT 1"); err != nil {
-			return errors.New(out)
-		}
-		return nil
-	})
-	for _, user := range []string{"sidecars", "billing"} {
-		for _, statement := range []string{"CREATE ROLE " + user + " LOGIN PASSWORD 'right'", "CREATE DATABASE " + user + " OWNER " + user} {
-			out, err := s.managedSQL(t, statement)
-			require.NoError(t, err, out)
-		}
-	}
-}
-
-func (s *yearStory) setManagedLogins(t *testing.T, password string) {
-	url := func(user string) string {
-		return "postgresql://" + user + ":" + password + "@postgres." + managedSpace + ":5432/" + user + "?sslmode=disable"
-	}
-	s.kubectl(t, "delete", "secret", "database", "-n", productionSpace, "--ignore-not-found")
-	s.kubectl(t, "create", "secret", "generic", "database", "-n", productionSpace,
-		"--from-literal=connectionString="+url("sidecars"), "--from-literal=database-billing="+url("billing"))
+	s.setValue(t, "postgresql://postgres:any@postgres.default:5432/"+database, "-e", "production", key, "--secret", "database")
 }
 
 func (s *yearStory) moveToManagedServers(t *testing.T, _ cluster) {
 	s.startManagedServers(t)
+	defer s.removeManagedServers(t)
 	s.invoke(t, "orders", "-m", "orders", "-d", `{"id": "piano-2", "item": "piano", "total": 5000}`)
 	sales := s.report(t, "production").Sales
+	s.setValue(t, "open sesame", "-e", "production", "password", "--secret", "broker")
+	s.setLogin(t, "connectionString", "sidecars")
+	s.setLogin(t, "database-billing", "typo")
 	s.dapr(t, "backup", "-e", "production", "-o", "../moving.backup")
 	s.files.edit(t, "environments/production/environment.yaml", "values:\n",
-		"values:\n  postgres: {connectionSecret: database}\n  redis: {host: 'redis."+managedSpace+":6379'}\n")
+		"values:\n  postgres: {connectionSecret: database}\n  redis: {host: 'redis-master.default:6379', passwordSecret: broker}\n")
 	restore := []string{"restore", "-e", "production", "-f", "../moving.backup", "--yes"}
 
 	before := s.ofApps(t, productionSpace, "", podName)
-	s.setManagedLogins(t, "wrong")
-	require.Contains(t, s.daprFails(t, restore...), "password authentication failed")
+	require.Contains(t, s.daprFails(t, restore...), `database "typo" does not exist`)
 	require.Equal(t, before, s.ofApps(t, productionSpace, "", podName), "the apps keep running")
 
-	s.setManagedLogins(t, "right")
+	s.setLogin(t, "database-billing", "billing")
 	s.killAt(t, "Restoring the state stores", restore...)
 	require.Empty(t, s.ofApps(t, productionSpace, "", podName), "no app starts with half of its data")
 	s.dapr(t, restore...)

@@ -47,7 +47,7 @@ func TestYear(t *testing.T) {
 	c.startIngress(t)
 	s := &yearStory{cluster: c, files: c.newProject(t, e, "store", "python"), registry: c.startRegistry(t, e, "").Host + "/team"}
 	s.home = s.files.path(".")
-	defer c.removeProjects(t, "store", stagingSpace, productionSpace, managedSpace)
+	defer c.removeProjects(t, "store", stagingSpace, productionSpace)
 	s.grow(t)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -69,7 +69,7 @@ func TestYear(t *testing.T) {
 		{name: "the namespace is deleted, and one command restores it", do: s.restore},
 		{name: "each saved order is charged once, and has its row", do: s.count},
 		{name: "a server with a wrong image is taken back", do: s.wrongServers},
-		{name: "the project moves to managed servers, despite a wrong password and a kill", do: s.moveToManagedServers},
+		{name: "the project moves to managed servers, despite a wrong login and a kill", do: s.moveToManagedServers},
 	})
 }
 
@@ -120,10 +120,15 @@ func (s *yearStory) grow(t *testing.T) {
 `)
 }
 
-// setSecret gives the value on standard input.
 func (s *yearStory) setSecret(t *testing.T, environment, value string, flags ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), s.cli, append([]string{"secrets", "set", "-e", environment, "stripe"}, flags...)...)
+	s.setValue(t, value, append([]string{"-e", environment, "stripe"}, flags...)...)
+}
+
+// setValue runs "dapr secrets set" with the value on standard input.
+func (s *yearStory) setValue(t *testing.T, value string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), s.cli, append([]string{"secrets", "set"}, args...)...)
 	cmd.Dir = s.home
 	cmd.Env = s.env
 	cmd.Stdin = strings.NewReader(value + "\n")
