@@ -28,6 +28,8 @@ type SecretStore struct {
 	referrers map[string][]string
 	// required has the secrets without which a sidecar does not start.
 	required []string
+	// encrypting has the secrets with which a state store encrypts or decrypts.
+	encrypting []string
 }
 
 // SecretStores returns those among a project's values or a revision's, sorted by name.
@@ -67,6 +69,9 @@ func (s *SecretStore) noteReferences(one resource.Resource, apps []string) {
 		}
 		secret := pair.SecretKeyRef.Name
 		s.referrers[secret] = append(s.referrers[secret], apps...)
+		if strings.Contains(strings.ToLower(pair.Name), "encryptionkey") {
+			s.encrypting = append(s.encrypting, secret)
+		}
 		if isComponent && !c.Spec.IgnoreErrors && !s.isMultiValued {
 			s.required = append(s.required, secret)
 		}
@@ -136,6 +141,9 @@ func (s SecretStore) Referrers(key string) []string { return s.referrers[s.secre
 // RequiredKeys returns those without which a Component fails, and its sidecar with it. It has none for a store whose
 // secrets have several values.
 func (s SecretStore) RequiredKeys() []string { return s.required }
+
+// Encrypts reports whether a value is a key without which stored data may be unreadable.
+func (s SecretStore) Encrypts(key string) bool { return slices.Contains(s.encrypting, s.secretOf(key)) }
 
 // Allows reports whether the sidecar of an app would give it a value.
 func (s SecretStore) Allows(appID, key string) bool {

@@ -65,6 +65,26 @@ func TestASecretRestartsItsAppsOnce(t *testing.T) {
 	require.JSONEq(t, `{"mail": "first"}`, c.storedSecrets())
 }
 
+func TestAnEncryptionKeyIsReplacedOnlyAfterAQuestion(t *testing.T) {
+	t.Parallel()
+	c := newFakeCluster(t)
+	c.write("resources/store.yaml", `{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: store}, auth: {secretStore: secrets},
+  spec: {type: state.redis, version: v1, metadata: [{name: redisHost, value: "cache:6379"}, {name: primaryEncryptionKey, secretKeyRef: {name: key}}]}}`)
+	set := func(key, value string) error {
+		_, err := c.changeSecret(plan.SecretChange{Key: key, Value: &value})
+		return err
+	}
+	require.NoError(t, set("key", "first"))
+	require.NoError(t, set("stripe", "first"))
+	c.deploy(pushImage(t, newRegistry(t), "a"), "a")
+
+	c.declines = true
+	require.NoError(t, set("key", "first"))
+	require.NoError(t, set("stripe", "second"))
+	require.ErrorIs(t, set("key", "second"), errDeclined)
+	require.JSONEq(t, `{"key": "first", "stripe": "second"}`, c.storedSecrets())
+}
+
 func TestASecretThatCrashesAnAppIsRestoredAndNotShown(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t)

@@ -82,13 +82,18 @@ func (d *Deployment) ChangeSecret(ctx context.Context, change plan.SecretChange,
 				return err
 			}
 		}
+		former, hadValue := change.Former(stored)
+		if hadValue && change.Value != nil && *change.Value != former {
+			if err := d.confirmReplacement(change, current.values); err != nil {
+				return err
+			}
+		}
 		// The plan of a restart reads no other named Secret, so it could not restore one.
 		isUnknown := change.SecretName != "" && !slices.Contains(current.values.LoginSecrets(), name)
 		if !restart || !runs || isUnknown {
 			outcome.AwaitsDeployment = true
 			return d.putOwnSecret(ctx, name, data)
 		}
-		former, _ := change.Former(stored)
 		outcome.Restarted, err = d.restartFor(ctx, l, current, change, data, former)
 		return err
 	})
@@ -123,6 +128,18 @@ func (d *Deployment) confirmDeletion(change plan.SecretChange, values projectcha
 		return fmt.Errorf("a deployed resource needs %s: first remove that setting, and deploy", change)
 	}
 	return d.confirm("Nothing keeps a copy of its value. Delete %s in the namespace %s?", change, d.Namespace)
+}
+
+// confirmReplacement asks before an encryption key of a revision is overwritten. The apps would start, and fail at each read.
+func (d *Deployment) confirmReplacement(change plan.SecretChange, values projectchart.Values) error {
+	encrypts := slices.ContainsFunc(mapping.SecretStores(values), func(store mapping.SecretStore) bool {
+		return store.Name == change.Store.Name && store.Encrypts(change.Key)
+	})
+	if !encrypts {
+		return nil
+	}
+	return d.confirm("Data is encrypted with %s, and cannot be read without its present value, of which nothing keeps a copy. "+
+		"To rotate a key, add a second one under another name. Replace it anyway?", change)
 }
 
 // restartFor deploys a revision again with the new data of a Secret, and returns the apps that have restarted.
