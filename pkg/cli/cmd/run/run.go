@@ -78,9 +78,9 @@ addresses with --dapr-listen-addresses. On Linux, it also refuses other users.
 
 At the end, the app gets no new events and calls, and has 5 seconds to finish the
 running ones. Then the app and all processes that it started are asked to end, and the
-sidecar after them. Those that still run after another 5 seconds are killed; a second
-Ctrl-C kills them at once. An app that is stopped or killed in this way has not failed,
-and the exit code is 0.
+sidecar after them. The app is killed if it still runs after another 4 seconds, and the
+sidecar a second later; a second Ctrl-C kills them at once. An app that is stopped or
+killed in this way has not failed, and the exit code is 0.
 
 With --run-file, run all apps of a run file, each with its sidecar. They start in the
 order of the file and are stopped in reverse order. If one cannot start, the others are
