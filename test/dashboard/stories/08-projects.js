@@ -46,7 +46,7 @@ export default async (tools) => {
 
   // The diagnostics show a crash, but only in the project that has it.
   const diagnostics = page.locator("#diagnostics .findings");
-  const crash = diagnostics.getByText(/the app billing/);
+  const crash = diagnostics.getByText(/the app billing/).first();
   await open(shop.view(""));
   writeFileSync(`${shop.dir}/crash`, "");
   await assert.rejects(shop.dapr("invoke", "-a", "billing", "-m", "crash"));
