@@ -20,22 +20,22 @@ const (
 	omitted = "  …"
 )
 
-// LastLines returns the last lines before an app's last exit, or the end of a log that has no exit. withSidecar includes
-// the lines of the sidecar.
+// LastLines returns the last lines of the start that has ended with an app's last exit, or the end of a log that has no exit.
+// withSidecar is for a failure that may be the sidecar's: it returns the last lines of both programs.
 func LastLines(log []source.LogLine, withSidecar bool) []string {
-	var texts []string
-	end := -1
+	var texts, ended []string
 	for _, l := range log {
 		origin, text := splitLine(l.Text)
 		switch {
-		case origin == "sidecar" && strings.HasPrefix(text, logs.ExitNote):
-			end = len(texts)
 		case origin != "sidecar" || withSidecar:
 			texts = append(texts, text)
+		case strings.HasPrefix(text, logs.ExitNote):
+			ended = texts
+			texts = nil
 		}
 	}
-	if end >= 0 {
-		texts = texts[:end]
+	if len(ended) > 0 {
+		texts = ended
 	}
 	texts = shortenStacks(texts)
 	return texts[max(len(texts)-maxExcerpt, 0):]

@@ -23,6 +23,7 @@ func logOf(texts ...string) (log []source.LogLine) {
 func TestLastLinesEndWithTheExit(t *testing.T) {
 	log := logOf("== APP == starts", "== DAPR == waits", "== APP == KeyError: 'total'", "== DAPR == "+logs.ExitNote+"1", "== APP == starts")
 	assert.Equal(t, []string{"starts", "KeyError: 'total'"}, LastLines(log, false))
+	assert.Equal(t, []string{"starts"}, LastLines(append(log, log[3]), false), "the lines of an earlier start are left out")
 	assert.Equal(t, []string{"starts", "waits"}, LastLines(log[:2], true))
 }
 
