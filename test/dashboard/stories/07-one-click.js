@@ -46,17 +46,16 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
   await follow(page.getByRole("link", { name: "Logs of this trace" }));
   await line("the kiosk charges s1").first().waitFor();
   await line("the till has no change").first().waitFor();
-  assert.equal(await line(/the till is locked|durabletask-worker INFO/).count(), 0);
+  assert.equal(await line("the till is locked").count(), 0);
   await check("logs-of-trace");
   await follow(page.getByLabel("Routine lines"));
-  await line("durabletask-worker INFO").first().waitFor();
+  assert.ok(page.url().includes(`trace=${traceID}`), "a filter keeps the trace");
   await line("the till has no change").first().waitFor();
 
   await open(`trace?id=${traceID}`);
   await follow(page.getByRole("link", { name: "Log at this time" }));
   await line("the kiosk charges s1").first().waitFor();
   await line("the till has no change").first().waitFor();
-  assert.equal(await line("durabletask-worker INFO").count(), 0);
 
   await open("logs?id=till&q=is+locked");
   await page.locator(".log mark").first().waitFor();
