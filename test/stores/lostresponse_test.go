@@ -28,6 +28,7 @@ func behindProxy(t *testing.T, s component.Spec, setting string, handle func(r *
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
 		r.Header.Del("Accept-Encoding")
+		r.Header.Del("Expect") // Azure's client adds it after a 500, and the recorder would take "100 Continue" for the response.
 		status := handle(r, func() int {
 			reverse.ServeHTTP(response, r)
 			return response.Code

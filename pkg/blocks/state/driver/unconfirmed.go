@@ -13,7 +13,7 @@ import (
 // write is lost and the write is repeated, it finds its own result, and its condition is false. An app that is told of a
 // conflict would apply its change a second time.
 
-// ErrUnconfirmed is in the error that replaces such a conflict.
+// ErrUnconfirmed is in the error of a write that may have been applied.
 var ErrUnconfirmed = errors.New("the write may have been applied, so read the key before you write it again")
 
 // UnconfirmedWrite counts the attempts of one write that may have taken effect. It is safe for concurrent use.
@@ -27,12 +27,16 @@ func (w *UnconfirmedWrite) Lost(err error) {
 	w.attempts.Add(1)
 }
 
-// Result returns the error of the last attempt, unless that is a conflict after a lost one.
+// Result returns the error of the last attempt. After a lost one, that error has ErrUnconfirmed, and is no conflict. A
+// client need not have repeated the write, so its caller may.
 func (w *UnconfirmedWrite) Result(err error) error {
-	if w.attempts.Load() == 0 {
+	if err == nil || w.attempts.Load() == 0 {
 		return err
 	}
-	return ReplaceUnconfirmed(err)
+	if err = ReplaceUnconfirmed(err); errors.Is(err, ErrUnconfirmed) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrUnconfirmed, err)
 }
 
 // ReplaceUnconfirmed returns an error with ErrUnconfirmed for a conflict, and err itself otherwise.
