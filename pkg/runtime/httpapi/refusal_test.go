@@ -95,7 +95,7 @@ var refusedRequests = map[string]struct {
 	"a cut secret":   {refusedRequest{path: "/files/docs/long"}, "postgres://me:***", "SetFile docs"},
 	"a missing file": {refusedRequest{path: "/files/docs/missing"}, "no such file", ""},
 	"a conflict":     {refusedRequest{path: "/files/docs/conflict"}, "other ETag", ""},
-	"a failure":      {refusedRequest{path: "/files/docs/down"}, "no server", ""},
+	"a failure":      {refusedRequest{path: "/files/docs/down"}, "no server", "SetFile docs (requests)"},
 	"the called app": {refusedRequest{path: "/orders", header: "Dapr-App-Id", value: "shop"}, "Code(400): Bad Request", ""},
 }
 
@@ -126,7 +126,11 @@ func watchRefusals(t *testing.T, log *slog.Logger) (_ *httpapi.Server, _ *diagno
 	o.Symptoms.SetComponents(map[string]bool{"docs": true, "images": true})
 	return httpapi.New(o), o.Symptoms, func() (all []string) {
 		for _, s := range o.Symptoms.Report(t.Context()).Symptoms {
-			all = append(all, s.Reason+" "+s.Name)
+			text := s.Reason + " " + s.Name
+			if s.Kind != symptom.Refused {
+				text += " (" + string(s.Kind) + ")"
+			}
+			all = append(all, text)
 		}
 		return all
 	}
@@ -139,7 +143,7 @@ func keepSending(s *httpapi.Server, q refusedRequest) {
 	}
 }
 
-func TestOnlyRefusalsAreASymptom(t *testing.T) {
+func TestOnlyRefusalsAndFailuresAreASymptom(t *testing.T) {
 	for name, tt := range refusedRequests {
 		synctest.Test(t, func(t *testing.T) {
 			s, _, list := watchRefusals(t, slog.New(slog.DiscardHandler))
@@ -159,7 +163,7 @@ func TestTheSymptomOfRefusalsEnds(t *testing.T) {
 		assert.False(t, symptoms.Failing(), "other work stays on its fast path")
 		keepSending(s, refusedRequest{path: "/files/images/a"})
 		keepSending(s, refusedRequest{path: "/files/docs/down"})
-		assert.Equal(t, []string{"SetFile docs"}, list(), "neither another store nor a failure ends it")
+		assert.Equal(t, []string{"SetFile docs", "SetFile docs (requests)"}, list(), "neither another store nor a failure ends it")
 		assert.Equal(t, 1, strings.Count(log.String(), `keeps refusing requests" operation=SetFile component=docs error="raise maxSize"`))
 		refusedRequest{path: "/files/docs/a"}.send(s)
 		assert.Empty(t, list())

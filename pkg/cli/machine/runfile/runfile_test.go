@@ -103,8 +103,14 @@ apps:
 	require.Equal(t, path, file.Path)
 	require.Equal(t, "shop", file.Name)
 	require.Len(t, file.Apps, 3)
-	for i := range file.Apps {
+	for i, app := range file.Apps {
+		if app.EnvFiles != nil {
+			again, err := app.EnvFiles.Read()
+			require.NoError(t, err)
+			require.Equal(t, app.Env, again, "unchanged files give the same variables")
+		}
 		file.Apps[i].Key = nil
+		file.Apps[i].EnvFiles = nil
 	}
 	require.Equal(t, App{
 		RunOptions: runner.RunOptions{
