@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/instances"
@@ -25,12 +24,11 @@ func Resume(ctx context.Context, registry string, pid int) error {
 }
 
 func callPause(ctx context.Context, registry string, pid int, method string, query url.Values) error {
-	running, err := instances.List(registry)
-	i := slices.IndexFunc(running, func(i instances.Instance) bool { return i.PID == pid })
-	if i < 0 {
+	running, err := instances.FindProcess(registry, pid)
+	if len(running) == 0 {
 		return err
 	}
-	p, ok := running[i].Pause()
+	p, ok := running[0].Pause()
 	if !ok {
 		return nil
 	}

@@ -190,6 +190,23 @@ func Find(dir, appID string) ([]Instance, error) {
 	return list(dir, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
+// FindProcess returns the running sidecar with a process ID, or none. It reads no other entry.
+func FindProcess(dir string, pid int) ([]Instance, error) {
+	suffix := "@" + strconv.Itoa(pid)
+	return list(dir, func(name string) bool { return strings.HasSuffix(name, suffix) })
+}
+
+// RemoveEnded removes the files of sidecars that have ended, as List does, but reads no entry.
+func RemoveEnded(dir string) error {
+	defer removeRequests(dir)
+	names, records, err := entries(dir)
+	removeOrphans(dir, records)
+	for _, name := range names {
+		alive(filepath.Join(dir, name))
+	}
+	return err
+}
+
 // Entry describes a sidecar that may have ended.
 type Entry struct {
 	// Path is the path of the entry's files without their extensions.

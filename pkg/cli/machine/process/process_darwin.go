@@ -12,9 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// find lists the running processes of the run. With -E, ps shows the environments of the
+// scanner finds the processes of runs. It keeps nothing between two scans, because ps always reads all processes.
+type scanner struct{}
+
+// find lists the running processes of a run. With -E, ps shows the environments of the
 // user's processes, except for programs that the system protects.
-func (f Footprint) find() (app, sidecar []int, err error) {
+func (*scanner) find(f Footprint) (app, sidecar []int, err error) {
 	out, err := exec.Command("ps", "-axwwE", "-o", "pid=,pgid=,stat=,command=").Output()
 	if err != nil {
 		return nil, nil, fmt.Errorf("list processes: %w", err)

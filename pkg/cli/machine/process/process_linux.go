@@ -3,48 +3,11 @@ package process
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/prometheus/procfs"
 )
-
-// find lists the running processes of the run.
-func (f Footprint) find() (app, sidecar []int, err error) {
-	procs, err := procfs.AllProcs()
-	if err != nil {
-		return nil, nil, fmt.Errorf("list processes: %w", err)
-	}
-	self := os.Getpid()
-	for _, proc := range procs {
-		pid := proc.PID
-		if pid == self {
-			continue
-		}
-		_, group, alive := look(pid)
-		if !alive {
-			continue
-		}
-		which, ok := f.belongs(group, func() bool { return f.marks(pid) })
-		switch {
-		case !ok:
-		case which == AppPart:
-			app = append(app, pid)
-		default:
-			sidecar = append(sidecar, pid)
-		}
-	}
-	return app, sidecar, nil
-}
-
-// marks reports whether a process has the run's id in its environment.
-func (f Footprint) marks(pid int) bool {
-	env, err := readEnvironment(pid)
-	return err == nil && bytes.Contains(env, []byte(f.Run))
-}
 
 // isStarting reports whether a process is about to run another program, and has no environment until then.
 func isStarting(pid int) bool {
@@ -86,7 +49,7 @@ func look(pid int) (parent, group int, alive bool) {
 }
 
 // statFields returns the fields of /proc/PID/stat after the name, or nil if there is no such process. The library's
-// Proc.Stat lacks the end of the environment, and scans 42 fields, which would slow down each poll of all processes.
+// Proc.Stat lacks the end of the environment, and scans 42 fields, which would slow down each scan of all processes.
 func statFields(pid int) []string {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {

@@ -28,6 +28,9 @@ const sidecarGrace = time.Second
 // KillTimeout is how long a killed process may take to end. On a busy machine, it waits for a processor.
 const KillTimeout = 10 * time.Second
 
+// scanInterval is the time between two scans for new processes of a run, while known ones are still ending.
+const scanInterval = 50 * time.Millisecond
+
 // runMarker is an environment variable of all processes of a run. It identifies processes
 // that have left the process group of the app. The value is the id of the run. If an app
 // is itself "dapr run", the ids of the outer runs come first, separated by slashes.
@@ -136,17 +139,34 @@ func (s *Supervisor) Killed(app *Process) bool {
 	return app.PID == s.killedApp && ExitCode(app.State) == killedCode
 }
 
+// Members lists the running processes of a part.
+func (s *Supervisor) Members(which Part) ([]int, error) {
+	if which == SidecarPart && s.footprint.Sidecar == 0 {
+		return nil, nil // without a scan of all processes
+	}
+	app, sidecar, err := s.find()
+	if which == AppPart {
+		return app, err
+	}
+	return sidecar, err
+}
+
 // terminate asks all processes of a part to end, and waits for them until the deadline.
 func (s *Supervisor) terminate(ctx context.Context, which Part, deadline time.Time) error {
 	asked := make(map[int]bool)
 	heard := false
-	return Poll(ctx, deadline, func() (bool, error) {
-		pids, err := s.Members(which)
-		if err != nil {
+	var pids []int
+	var scanned time.Time
+	return Poll(ctx, deadline, func() (done bool, err error) {
+		if time.Since(scanned) < scanInterval && slices.ContainsFunc(pids, Alive) {
+			return false, nil
+		}
+		scanned = time.Now()
+		if pids, err = s.Members(which); err != nil {
 			return true, err
 		}
 		for _, pid := range pids {
-			// Processes may have started others since the last look.
+			// Processes may have started others since the last scan.
 			if !asked[pid] {
 				asked[pid] = true
 				heard = s.ask(pid) || heard
@@ -162,17 +182,16 @@ func (s *Supervisor) terminate(ctx context.Context, which Part, deadline time.Ti
 func (s *Supervisor) killAll() error {
 	var left []int
 	err := Poll(context.Background(), time.Now().Add(KillTimeout), func() (bool, error) {
-		app, err := s.Members(AppPart)
+		app, sidecar, err := s.find()
 		if err != nil {
 			return true, err
 		}
 		if len(app) > 0 {
 			s.killedApp = s.footprint.App
 		}
-		sidecar, err := s.Members(SidecarPart)
-		left = append(app, sidecar...)
+		left = slices.Concat(app, sidecar)
 		s.kill(left)
-		return len(left) == 0, err
+		return len(left) == 0, nil
 	})
 	if err == nil && len(left) > 0 {
 		err = fmt.Errorf("these processes cannot be killed: %v", left)
@@ -188,8 +207,7 @@ func (f Footprint) takenPortFile() string { return filepath.Join(f.Registry, f.R
 
 // sweep removes the run's files from the registry, and the sockets and the registry entry of a sidecar that was killed.
 func (f Footprint) sweep() error {
-	_, err := instances.List(f.Registry) // removes the entries of sidecars that have ended
-	errs := []error{err, os.RemoveAll(f.takenPortFile())}
+	errs := []error{instances.RemoveEnded(f.Registry), os.RemoveAll(f.takenPortFile())}
 	for _, path := range f.Sockets {
 		if stale, err := socket.StaleUnix(path); err == nil && stale { // else it belongs to another run
 			errs = append(errs, os.Remove(path))

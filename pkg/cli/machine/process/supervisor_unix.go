@@ -23,6 +23,7 @@ func OwnSession() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: tru
 type Supervisor struct {
 	footprint Footprint
 	session   *Session
+	scanner   *scanner
 	// killedApp is the last app whose processes were killed, as in Footprint.App, or 0.
 	killedApp int
 }
@@ -30,7 +31,7 @@ type Supervisor struct {
 // NewSupervisor returns the supervisor of a run in the session.
 func NewSupervisor(f Footprint, s *Session) (*Supervisor, error) {
 	s.tell(f)
-	return &Supervisor{footprint: f, session: s}, nil
+	return &Supervisor{footprint: f, session: s, scanner: &s.scanner}, nil
 }
 
 // Close tells the watchdog to forget the run. The system may give the numbers of its processes
@@ -59,17 +60,8 @@ func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
 	return nil
 }
 
-// Members lists the running processes of a part.
-func (s *Supervisor) Members(which Part) ([]int, error) {
-	if which == SidecarPart && s.footprint.Sidecar == 0 {
-		return nil, nil // without a look at all processes
-	}
-	app, sidecar, err := s.footprint.find()
-	if which == AppPart {
-		return app, err
-	}
-	return sidecar, err
-}
+// find lists the running processes of both parts.
+func (s *Supervisor) find() (app, sidecar []int, err error) { return s.scanner.find(s.footprint) }
 
 // ask asks a process to end. It ignores errors, which mean that the process has ended.
 func (s *Supervisor) ask(pid int) (asked bool) {
@@ -100,7 +92,7 @@ func EndAbandoned(ctx context.Context, l layout.Layout, i instances.Instance) (e
 	}
 	t := NewFootprint(l.Instances(), i.Grace(), sidecarapi.Sockets(i.SocketDir, i.AppID))
 	t.Run, t.Sidecar = id, i.PID
-	s := &Supervisor{footprint: t}
+	s := &Supervisor{footprint: t, scanner: new(scanner)}
 	return true, s.End(ctx)
 }
 

@@ -153,25 +153,26 @@ func resume(process windows.Handle) error {
 	return nil
 }
 
-// Members lists the running processes of a part. The sidecar starts no processes.
-func (s *Supervisor) Members(which Part) ([]int, error) {
+// find lists the running processes of both parts. The sidecar starts no processes.
+func (s *Supervisor) find() (app, sidecar []int, err error) {
 	// JOBOBJECT_BASIC_PROCESS_ID_LIST with space for 4096 processes.
 	var list struct {
 		Assigned, Count uint32
 		PIDs            [4096]uintptr
 	}
-	err := windows.QueryInformationJobObject(s.job, windows.JobObjectBasicProcessIdList,
+	err = windows.QueryInformationJobObject(s.job, windows.JobObjectBasicProcessIdList,
 		uintptr(unsafe.Pointer(&list)), uint32(unsafe.Sizeof(list)), nil)
 	if err != nil && !errors.Is(err, windows.ERROR_MORE_DATA) {
-		return nil, fmt.Errorf("list the job's processes: %w", err)
+		return nil, nil, fmt.Errorf("list the job's processes: %w", err)
 	}
-	var pids []int
 	for _, pid := range list.PIDs[:list.Count] {
-		if (int(pid) == s.footprint.Sidecar) == (which == SidecarPart) {
-			pids = append(pids, int(pid))
+		if int(pid) == s.footprint.Sidecar {
+			sidecar = append(sidecar, int(pid))
+		} else {
+			app = append(app, int(pid))
 		}
 	}
-	return pids, nil
+	return app, sidecar, nil
 }
 
 // ask asks the group of a process to end, with a console event. It asks each group only

@@ -29,11 +29,11 @@ const watchdogBuffer = 256 << 10
 // socket. The end of the socket tells the watchdog that this process has ended. A watchdog that has died is replaced
 // when the next message is due.
 type Session struct {
+	scanner scanner
 	// mu keeps the parts of a message together, and protects the fields below.
 	mu       sync.Mutex
 	watchdog *exec.Cmd
 	socket   *net.UnixConn
-	// The pointer keeps Session comparable, as programs may expect.
 	*handover
 }
 
@@ -210,8 +210,9 @@ func Watch(ctx context.Context, r io.Reader) error {
 	}
 	PauseEvents(ctx, slices.Collect(maps.Values(runs)))
 	var group errgroup.Group
+	shared := new(scanner)
 	for _, f := range runs {
-		group.Go(func() error { return (&Supervisor{footprint: f}).End(ctx) })
+		group.Go(func() error { return (&Supervisor{footprint: f, scanner: shared}).End(ctx) })
 	}
 	err := group.Wait()
 	for _, f := range runs {
