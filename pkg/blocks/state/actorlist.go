@@ -26,10 +26,9 @@ func (b *Block) GetActorKeys(ctx context.Context, actorType, id string, keys []s
 	s, partition := open.Component.OfActor(actorType, id)
 	requests := make([]contrib.GetRequest, len(keys))
 	for i, key := range keys {
-		if key, err = s.DriverKey(key); err != nil {
+		if requests[i], err = strongRead(s, partition, key); err != nil {
 			return nil, err
 		}
-		requests[i] = contrib.GetRequest{Key: key, Metadata: partition, Options: contrib.GetStateOption{Consistency: contrib.Strong}}
 	}
 	items, err := s.GetAll(ctx, requests)
 	for i := range items {
@@ -37,6 +36,37 @@ func (b *Block) GetActorKeys(ctx context.Context, actorType, id string, keys []s
 		s.Sealer.Open(actorType, s.Prefix, keys[i], &items[i])
 	}
 	return items, err
+}
+
+// GetKeyOfActors is GetActorKeys for one key of different actors.
+func (b *Block) GetKeyOfActors(ctx context.Context, actorType string, ids []string, key string) (_ []Item, err error) {
+	defer func() { b.actorCalls.note(err) }()
+	open, err := b.openForActors()
+	if err != nil {
+		return nil, err
+	}
+	defer open.Release()
+	requests := make([]contrib.GetRequest, len(ids))
+	prefixes := make([]string, len(ids))
+	for i, id := range ids {
+		s, partition := open.Component.OfActor(actorType, id)
+		prefixes[i] = s.Prefix
+		if requests[i], err = strongRead(s, partition, key); err != nil {
+			return nil, err
+		}
+	}
+	items, err := open.Component.GetAll(ctx, requests)
+	for i := range items {
+		items[i].Key = key
+		open.Component.Sealer.Open(actorType, prefixes[i], key, &items[i])
+	}
+	return items, err
+}
+
+// strongRead returns the request for a key in the view and the partition of one actor.
+func strongRead(s *store.Store, partition map[string]string, key string) (contrib.GetRequest, error) {
+	key, err := s.DriverKey(key)
+	return contrib.GetRequest{Key: key, Metadata: partition, Options: contrib.GetStateOption{Consistency: contrib.Strong}}, err
 }
 
 // ActorsPage has actors in the store's own order.

@@ -62,7 +62,7 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 	}
 	q := record.Query{
 		Name: asked.Name, Key: asked.Key, IDPrefix: asked.IDPrefix, CreatedAfter: asked.CreatedAfter, CreatedBefore: asked.CreatedBefore,
-		Limit: asked.Limit, Token: asked.Token, Reindex: asked.Reindex, Details: true,
+		Limit: asked.Limit, Token: asked.Token, Reindex: asked.Reindex, Details: !asked.Brief,
 	}
 	for _, name := range asked.Statuses {
 		q.Statuses = append(q.Statuses, protos.OrchestrationStatus(protos.OrchestrationStatus_value[statusPrefix+name]))
@@ -75,10 +75,13 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	page := workflowapi.Page{AppID: b.o.AppID, Namespace: b.o.Namespace, Instances: make([]workflowapi.Instance, len(found.Instances)), Total: found.Total, Token: found.Token}
-	places := b.queueView.Places(r.Context(), found.Instances)
 	for i, s := range found.Instances {
 		page.Instances[i] = listed(s)
-		page.Instances[i].Queue = places[i]
+	}
+	if q.Details {
+		for i, place := range b.queueView.Places(r.Context(), found.Instances) {
+			page.Instances[i].Queue = place
+		}
 	}
 	page.Counts = make(map[string]int, len(found.Counts))
 	for status, n := range found.Counts {
@@ -107,7 +110,7 @@ func listed(s record.Summary) workflowapi.Instance {
 func listedText(text string) string { return printable.CutBytes(text, maxListedText, "…") }
 
 var (
-	listParams = jsonbody.Params([]string{"status", "name", "key", "idPrefix", "createdAfter", "createdBefore"}, "limit", "token", "reindex")
+	listParams = jsonbody.Params([]string{"status", "name", "key", "idPrefix", "createdAfter", "createdBefore"}, "limit", "token", "reindex", "brief")
 	startForm  = jsonbody.New(jsonbody.Rules{Content: []string{"input"}, Foreign: []string{"orderingKey", orderingKeyOption}}, workflowapi.StartRequest{})
 	actionForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"keepChildren", "giveUp"}, Content: []string{"data"}}, workflowapi.ActionRequest{})
 )

@@ -1,6 +1,7 @@
 package workflowapi
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -36,6 +37,9 @@ type Query struct {
 	// Key selects the instances with this key, and IDPrefix those whose IDs begin with it. An older sidecar ignores both,
 	// so check the page with Honored.
 	Key, IDPrefix string
+	// Brief lets the instances lack all that needs their histories. They keep their ID, name, status and times, and the
+	// key if the query has one. An older sidecar ignores it.
+	Brief bool
 }
 
 // Honored reports whether all instances of a page have the Key and the IDPrefix of the query.
@@ -61,6 +65,7 @@ func (q Query) Values() url.Values {
 	set("limit", strconv.Itoa(q.Limit), q.Limit != 0)
 	set("token", q.Token, q.Token != "")
 	set("reindex", "true", q.Reindex)
+	set("brief", "true", q.Brief)
 	return v
 }
 
@@ -84,16 +89,26 @@ func ParseQuery(v url.Values) (q Query, err error) {
 			return q, fmt.Errorf("limit is %.100q: use a number from 1 to %d", text, MaxLimit)
 		}
 	}
-	if text := v.Get("reindex"); text != "" {
-		if q.Reindex, err = strconv.ParseBool(text); err != nil {
-			return q, fmt.Errorf("reindex is %.100q: use true or false", text)
-		}
+	if q.Reindex, err = parseBool(v, "reindex"); err != nil {
+		return q, err
+	}
+	if q.Brief, err = parseBool(v, "brief"); err != nil {
+		return q, err
 	}
 	if q.CreatedAfter, err = parseTime(v, "createdAfter"); err != nil {
 		return q, err
 	}
 	q.CreatedBefore, err = parseTime(v, "createdBefore")
 	return q, err
+}
+
+func parseBool(v url.Values, name string) (bool, error) {
+	text := v.Get(name)
+	value, err := strconv.ParseBool(cmp.Or(text, "false"))
+	if err != nil {
+		return false, fmt.Errorf("%s is %.100q: use true or false", name, text)
+	}
+	return value, nil
 }
 
 func parseTime(v url.Values, name string) (time.Time, error) {

@@ -142,12 +142,7 @@ func (s *Store) listFromIndex(ctx context.Context, index instanceindex.Index, q 
 		hits = hits[:limit]
 		page.Token = position{orderOf(hits[limit-1].Order), hits[limit-1].ID}.token()
 	}
-	page.Instances = make([]Summary, len(hits))
-	err = eachAtOnce(ctx, len(hits), parallelPageReads, func(ctx context.Context, i int) (err error) {
-		page.Instances[i], err = s.describe(ctx, q, hits[i].ID)
-		return err
-	})
-	if err != nil {
+	if page.Instances, err = s.describeAll(ctx, q, idsOf(hits), parallelPageReads); err != nil {
 		return Page{}, err
 	}
 	s.correct(ctx, index, hits, func(i int) bool {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/hyperdapr/dapr/pkg/blocks/state"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 
 	// parallelReads is how many instances a list reads at once.
 	parallelReads = 16
-	// parallelPageReads applies to a page from the index. Each of its instances costs two round trips, for which a bulk
+	// parallelPageReads applies to a page from the index. The details of each instance cost a round trip, for which a bulk
 	// command waits before its first change.
 	parallelPageReads = 64
 )
@@ -105,14 +107,15 @@ func (s *Store) listByScan(ctx context.Context, q Query, after *position, limit 
 		}
 	}
 	listed := c.ahead[:min(limit, len(c.ahead))]
-	page := Page{Instances: make([]Summary, len(listed)), Total: c.total, Counts: c.counts}
-	err := each(ctx, len(listed), func(ctx context.Context, i int) (err error) {
-		page.Instances[i], err = s.describe(ctx, &q, listed[i].id)
-		return err
-	})
+	ids := make([]string, len(listed))
+	for i, at := range listed {
+		ids[i] = at.id
+	}
+	summaries, err := s.describeAll(ctx, &q, ids, parallelReads)
 	if err != nil {
 		return Page{}, err
 	}
+	page := Page{Instances: summaries, Total: c.total, Counts: c.counts}
 	if c.ahead = c.ahead[len(listed):]; len(c.ahead) > 0 || c.more {
 		page.Token = listed[len(listed)-1].tokenOfScan(c.scan)
 		q.Token = page.Token
@@ -136,9 +139,28 @@ func (s *Store) find(ctx context.Context, q *Query, after *position, limit int) 
 	return cursor{scan: rand.Uint64(), total: len(sel.seen), counts: sel.counts, ahead: sel.best, more: sel.last != nil}, nil
 }
 
-// describe reads an instance that a scan or the index has found. The error is ErrNotFound if it is gone, or matches no more.
-func (s *Store) describe(ctx context.Context, q *Query, id string) (Summary, error) {
-	m, err := s.listedMetadata(ctx, id)
+// describeAll reads the instances that a scan or the index has found, with their metadata in bulk. The summary of one
+// that is gone, or matches no more, is zero.
+func (s *Store) describeAll(ctx context.Context, q *Query, ids []string, atOnce int) ([]Summary, error) {
+	rows := make([]state.Item, 0, len(ids))
+	for batch := range slices.Chunk(ids, readBatch) {
+		items, err := s.backend.GetKeyOfActors(ctx, s.actorType, batch, metadataKey)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, items...)
+	}
+	summaries := make([]Summary, len(ids))
+	err := eachAtOnce(ctx, len(ids), atOnce, func(ctx context.Context, i int) (err error) {
+		summaries[i], err = s.describe(ctx, q, ids[i], rows[i])
+		return err
+	})
+	return summaries, err
+}
+
+// describe completes an instance from its row of metadata. The error is ErrNotFound if it is gone, or matches no more.
+func (s *Store) describe(ctx context.Context, q *Query, id string, row state.Item) (Summary, error) {
+	m, err := s.listedMetadata(ctx, id, row)
 	if err == nil && q.Key != "" {
 		err = s.completeKey(ctx, id, &m)
 	}
@@ -159,16 +181,18 @@ func (s *Store) describe(ctx context.Context, q *Query, id string) (Summary, err
 	return s.details(ctx, id, &m)
 }
 
-// listedMetadata is scan for one instance. The error may be ErrNotFound.
-func (s *Store) listedMetadata(ctx context.Context, id string) (metadata, error) {
-	item, err := s.backend.GetActorKey(ctx, s.actorType, id, metadataKey)
-	if err != nil {
-		return metadata{}, err
+// listedMetadata is listedFrom for a row of a bulk read. A single read confirms a row that is missing or unreadable,
+// because some drivers give the rest of a bulk read as missing if it is interrupted.
+func (s *Store) listedMetadata(ctx context.Context, id string, row state.Item) (_ metadata, err error) {
+	if len(row.Data) == 0 || row.Err != "" {
+		if row, err = s.backend.GetActorKey(ctx, s.actorType, id, metadataKey); err != nil {
+			return metadata{}, err
+		}
 	}
-	return s.listedFrom(ctx, id, item.Data)
+	return s.listedFrom(ctx, id, row.Data)
 }
 
-// listedFrom is listedMetadata for a row that has been read.
+// listedFrom is scan for the row of one instance. The error may be ErrNotFound.
 func (s *Store) listedFrom(ctx context.Context, id string, row []byte) (metadata, error) {
 	if len(row) == 0 {
 		return metadata{}, ErrNotFound

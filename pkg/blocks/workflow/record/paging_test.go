@@ -21,8 +21,10 @@ const running, completed = protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNI
 // metadataRows is a Backend with only the metadata of instances. It counts the rows that are read.
 type metadataRows struct {
 	Backend
-	rows  map[string][]byte
-	reads atomic.Int64
+	rows             map[string][]byte
+	reads, bulkReads atomic.Int64
+	// cut makes a bulk read give only its first row.
+	cut bool
 }
 
 // newRows returns n running instances, and their ids in the order of a list. Pairs of them have the same time.
@@ -44,6 +46,19 @@ func (b *metadataRows) put(id string, created int64, status protos.Orchestration
 func (b *metadataRows) GetActorKey(_ context.Context, _, id, _ string) (state.Item, error) {
 	b.reads.Add(1)
 	return state.Item{Data: b.rows[id]}, nil
+}
+
+func (b *metadataRows) GetKeyOfActors(_ context.Context, _ string, ids []string, _ string) ([]state.Item, error) {
+	b.bulkReads.Add(1)
+	items := make([]state.Item, len(ids))
+	if b.cut {
+		ids = ids[:1]
+	}
+	for i, id := range ids {
+		b.reads.Add(1)
+		items[i].Data = b.rows[id]
+	}
+	return items, nil
 }
 
 func (b *metadataRows) ScanActors(_ context.Context, _, _ string, visit func(string, []byte)) error {
@@ -76,6 +91,17 @@ func TestListingAllIsLinear(t *testing.T) {
 		got, _ := listPages(t, New(b, "flow", Options{}), Query{Limit: 10}, -1)
 		require.Equal(t, want, got)
 		require.EqualValues(t, 3*n, b.reads.Load(), "two scans, and each instance for its page")
+	}
+}
+
+func TestAPageIsReadInBulk(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		b, want := newRows(2 * readBatch)
+		b.cut = cut
+		got, _ := listPages(t, New(b, "flow", Options{}), Query{Limit: len(want)}, -1)
+		require.Equal(t, want, got)
+		require.EqualValues(t, 2, b.bulkReads.Load())
+		require.EqualValues(t, 2*len(want), b.reads.Load(), "one scan, and each instance for its page")
 	}
 }
 

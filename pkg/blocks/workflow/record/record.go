@@ -67,6 +67,7 @@ type Backend interface {
 	ActorStore() (state.ActorStore, error)
 	GetActorKey(ctx context.Context, actorType, id, key string) (state.Item, error)
 	GetActorKeys(ctx context.Context, actorType, id string, keys []string) ([]state.Item, error)
+	GetKeyOfActors(ctx context.Context, actorType string, ids []string, key string) ([]state.Item, error)
 	TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error
 	ListActors(ctx context.Context, actorType, key string, limit int, token string) (state.ActorsPage, error)
 	IndexActors(ctx context.Context, actorType, key string) error

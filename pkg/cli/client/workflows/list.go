@@ -25,6 +25,7 @@ func (a *App) ListWithError(ctx context.Context, q workflowapi.Query, text strin
 	if text != "" && len(q.Statuses) == 0 {
 		q.Statuses = []string{"FAILED", "STALLED"}
 	}
+	q.Brief = q.Brief && text == "" // the error is in the history
 	limit, seen := q.Limit, map[string]bool{}
 	for {
 		q.Limit = pageSize

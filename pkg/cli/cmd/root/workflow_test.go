@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ type workflowHost struct {
 	others map[string]string
 	// noStore makes every request for instances fail, as in an app without a state store for actors.
 	noStore bool
+
+	sawBrief atomic.Bool
 
 	mu      sync.Mutex
 	actions []string
@@ -94,6 +97,10 @@ func (h *workflowHost) serve(t *testing.T) string {
 			i := h.instances[at]
 			if (len(q.Statuses) == 0 || slices.Contains(q.Statuses, i.Status)) && (q.Name == "" || q.Name == i.Name) &&
 				(q.CreatedAfter.IsZero() || i.Created.After(q.CreatedAfter)) && (q.CreatedBefore.IsZero() || i.Created.Before(q.CreatedBefore)) {
+				if q.Brief {
+					i = workflowapi.Instance{ID: i.ID, Name: i.Name, Status: i.Status, Created: i.Created, Updated: i.Updated}
+					h.sawBrief.Store(true)
+				}
 				page.Instances = append(page.Instances, i)
 			}
 		}
@@ -361,4 +368,21 @@ func TestKeysAreShownWithoutControlCharacters(t *testing.T) {
 	require.Contains(t, out, `"key": "acme\u001b[2J"`)
 	out, _, _ = p.run("workflow", "explain", "-k", "a1")
 	require.Regexp(t, `Key: +acme\\x1b\[2J`, out)
+}
+
+func TestAListOfIDsAsksForDetailsOnlyIfAFilterNeedsThem(t *testing.T) {
+	h := &workflowHost{instances: []workflowapi.Instance{
+		{ID: "a", Status: "FAILED", Failure: "no funds", Created: morning},
+		{ID: "b", Status: "FAILED", Failure: "no stock", Created: morning},
+	}}
+	p := withWorkflows(t, h)
+
+	out, errOut, _ := p.run("workflow", "list", "-k", "-o", "ids", "--filter-error", "funds")
+	require.Equal(t, "a\n", out, errOut)
+	p.run("workflow", "list", "-k", "-o", "json")
+	require.False(t, h.sawBrief.Load())
+
+	out, _, _ = p.run("workflow", "list", "-k", "-o", "ids")
+	require.Equal(t, "a\nb\n", out)
+	require.True(t, h.sawBrief.Load())
 }

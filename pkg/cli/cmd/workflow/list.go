@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"bufio"
 	"fmt"
 	"slices"
 	"strings"
@@ -68,6 +69,7 @@ for the rest.`,
 			if !cmd.Flags().Changed("limit") && !stranded && (output == "table" || output == "wide") {
 				q.Limit = tableRows
 			}
+			q.Brief = output == "ids" && !stranded
 			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
 				found, token, err := app.ListWithError(cmd.Context(), q, withError)
 				var losses workflows.Losses
@@ -124,10 +126,11 @@ func (opts *options) showInstances(app *workflows.App, instances []workflowapi.I
 		}
 		return cmdutil.WriteData(opts.IOStreams.Out, output, items)
 	case output == "ids":
+		out := bufio.NewWriter(opts.IOStreams.Out)
 		for _, i := range instances {
-			fmt.Fprintln(opts.IOStreams.Out, printable.Line(i.ID))
+			fmt.Fprintln(out, printable.Line(i.ID))
 		}
-		return nil
+		return out.Flush()
 	case len(instances) == 0:
 		kind := cmdutil.Failure // scripts compare the whole line, and expect the exit code 0
 		if opts.IOStreams.IsStderrTTY() {
