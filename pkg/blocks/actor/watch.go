@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 const (
@@ -26,8 +27,6 @@ const (
 // operation names an unknown type, because the app may have listened before it had its routes. It returns when the
 // context ends.
 func (b *Block) watch(ctx context.Context, config *discovery.Question) {
-	tick := time.NewTicker(restartPoll)
-	defer tick.Stop()
 	var cooldown <-chan time.Time
 	for requests := b.unknownType; ; {
 		select {
@@ -41,7 +40,7 @@ func (b *Block) watch(ctx context.Context, config *discovery.Question) {
 			requests = b.unknownType
 		case at := <-b.refused:
 			b.host.Restarted(at, b.declares)
-		case <-tick.C:
+		case <-time.After(backoff.Aligned(restartPoll)):
 			if now := b.o.Clock.Now(); b.onlyIdle() && b.o.App.Refuses(ctx) {
 				b.host.Restarted(now, b.declares)
 			}

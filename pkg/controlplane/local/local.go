@@ -35,6 +35,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/network/freeport"
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/pkg/protocol/testapi"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 	"github.com/hyperdapr/dapr/pkg/system/disk"
 	"github.com/hyperdapr/dapr/pkg/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/system/version"
@@ -326,13 +327,12 @@ func (l *local) clients() int {
 
 // wait returns when ctx ends, or when the service was not used for the idle time.
 func (l *local) wait(ctx context.Context, idle time.Duration) {
-	ticker := time.NewTicker(min(max(idle/10, time.Millisecond), time.Second))
-	defer ticker.Stop()
+	interval := min(max(idle/10, time.Millisecond), time.Second)
 	repair := time.NewTicker(repairInterval)
 	defer repair.Stop()
 	for !l.unused(idle) {
 		select {
-		case <-ticker.C:
+		case <-time.After(backoff.Aligned(interval)):
 			if l.broker.refuses() {
 				l.broker.repair()
 			}

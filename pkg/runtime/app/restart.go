@@ -28,7 +28,7 @@ const (
 )
 
 const (
-	// probeInterval is the pause between two probes of the port. A server that takes as long to close the probe's
+	// probeInterval is the longest pause between two probes of the port. A server that takes as long to close the probe's
 	// connection counts as restarted, so the probes notice every restart that takes twice this time.
 	probeInterval = 250 * time.Millisecond
 	// probeTimeout limits one probe. It is long, because the probes of an app at a breakpoint fill its listen queue.
@@ -85,7 +85,7 @@ func (c *Channel) WatchRestarts(ctx context.Context, check RestartCheck) {
 	}
 	// A server with TLS would log each connection that does not begin a handshake.
 	probes := (check == CheckPort || check == CheckPeriodically) && !c.options.Protocol.secure() && c.options.Dial == nil
-	for probes && backoff.Sleep(ctx, probeInterval) {
+	for probes && backoff.Sleep(ctx, backoff.Aligned(probeInterval)) {
 		if c.restart.awaited() && c.wasAway(ctx) {
 			c.NoteRestart()
 		}

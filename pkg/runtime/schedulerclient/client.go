@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 const (
@@ -154,7 +155,7 @@ func (c *Client) waitNeed(ctx context.Context) bool {
 			if c.o.Needed() {
 				return true
 			}
-			again = time.After(needInterval) // another replica may schedule a job
+			again = time.After(backoff.Aligned(needInterval)) // another replica may schedule a job
 		}
 		select {
 		case <-c.wanted:

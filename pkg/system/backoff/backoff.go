@@ -17,6 +17,13 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// Aligned returns the time until the clock next shows a multiple of the period. Polls that pause for this time wake
+// their process together, and the wake-up is most of what a small poll costs. It is not for calls of a shared server.
+func Aligned(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Truncate(period).Add(period).Sub(now)
+}
+
 // Jitter returns a random time from d/2 to d, so that clients that have failed together do not retry together. d must
 // not be negative.
 func Jitter(d time.Duration) time.Duration { return d - rand.N(d/2+1) }

@@ -49,3 +49,12 @@ func TestJitterSpreadsClientsWithinTheirPauses(t *testing.T) {
 	require.Greater(t, len(seen), 4*clients)
 	require.Zero(t, backoff.Jitter(0))
 }
+
+func TestAlignedPausesEndTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		require.Equal(t, time.Second, backoff.Aligned(time.Second))
+		time.Sleep(900 * time.Millisecond)
+		require.Equal(t, 100*time.Millisecond, backoff.Aligned(time.Second))
+		require.Equal(t, 100*time.Millisecond, backoff.Aligned(250*time.Millisecond))
+	})
+}

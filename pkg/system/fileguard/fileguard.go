@@ -13,6 +13,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // interval is the time between two checks of Wait.
@@ -110,11 +112,9 @@ func (g *Guard) InPlace(path string) bool {
 // Wait returns the error of Check as soon as there is one, which takes at most a second in a store without writes. When
 // ctx ends, it returns the result of a last Check.
 func (g *Guard) Wait(ctx context.Context) error {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-time.After(backoff.Aligned(interval)):
 		case <-g.lost:
 		case <-ctx.Done():
 		}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
 // WatchRestartFile creates an empty instances.RestartFile, and delivers the numbers of requests until done is called.
@@ -17,13 +19,11 @@ func WatchRestartFile(path string) (requests <-chan int64, done func()) {
 	numbers, over := make(chan int64), make(chan struct{})
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		ticker := time.NewTicker(stopFileInterval)
-		defer ticker.Stop()
 		var seen int64
 		var waiting chan<- int64 // nil while there is nothing to deliver
 		for {
 			select {
-			case <-ticker.C:
+			case <-time.After(backoff.Aligned(stopFileInterval)):
 				if info, err := os.Stat(path); err == nil && info.Size() > seen {
 					seen, waiting = info.Size(), numbers
 				}

@@ -22,7 +22,7 @@ func WatchStopFile(ctx context.Context, path string) (asked context.Context, don
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for asked.Err() == nil {
-			backoff.Sleep(asked, stopFileInterval)
+			backoff.Sleep(asked, backoff.Aligned(stopFileInterval))
 			if info, err := os.Stat(path); err == nil && info.Size() > 0 {
 				ask()
 			}

@@ -52,7 +52,7 @@ func (d *Digest) Open(ctx context.Context, apps []runner.RunOptions, report runn
 	ctx, cancel := context.WithCancel(ctx)
 	var working sync.WaitGroup
 	working.Go(func() {
-		for backoff.Sleep(ctx, tick) {
+		for backoff.Sleep(ctx, backoff.Aligned(tick)) {
 			d.sumUp(time.Now())
 			if file.hasChanged() {
 				report.Warning(`%s has changed, but is read only at the start: stop "dapr run" and start it again`, d.RunFile)
