@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -127,28 +128,37 @@ func (s *sweeper) sweepIfDue(ctx context.Context, topic string) error {
 
 // serveRelease deletes a dead letter that was replayed or discarded. Clients may not delete messages themselves.
 func (s *sweeper) serveRelease(ctx context.Context, m *nats.Msg) {
-	number, err := strconv.ParseUint(string(m.Data), 10, 64)
-	if err == nil {
-		err = s.release(ctx, number)
-	}
 	var response []byte
-	if err != nil && !errors.Is(err, jetstream.ErrMsgNotFound) {
+	if err := s.releaseAll(ctx, strings.Fields(string(m.Data))); err != nil {
 		response = []byte(err.Error())
 	}
 	_ = m.Respond(response) // the sidecar may have given up
 }
 
-func (s *sweeper) release(ctx context.Context, number uint64) error {
+func (s *sweeper) releaseAll(ctx context.Context, numbers []string) error {
 	stream, err := s.js.Stream(ctx, streamName)
 	if err != nil {
 		return err
 	}
-	letter, err := stream.GetMsg(ctx, number)
-	if err != nil || !isDeadLetter(letter.Header) {
+	consumers, err := listConsumers(ctx, stream)
+	if err != nil {
 		return err
 	}
-	consumers, err := listConsumers(ctx, stream)
-	if err != nil || slowestOf(consumers, letter.Subject) != nil {
+	for _, text := range numbers {
+		number, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return err
+		}
+		if err := s.release(ctx, stream, consumers, number); err != nil && !errors.Is(err, jetstream.ErrMsgNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sweeper) release(ctx context.Context, stream jetstream.Stream, consumers []*jetstream.ConsumerInfo, number uint64) error {
+	letter, err := stream.GetMsg(ctx, number)
+	if err != nil || !isDeadLetter(letter.Header) || slowestOf(consumers, letter.Subject) != nil {
 		return err
 	}
 	s.broker.mu.Lock() // the server may remove a file of messages

@@ -105,6 +105,12 @@ func TestBusyTopicsLeaveWhatWaits(t *testing.T) {
 	}
 	require.Equal(t, 5, s.count(t, "orders"))
 	require.Equal(t, 1, s.count(t, "dead"))
+
+	response, err := s.conn.Request(localbroker.ReleaseSubject, []byte("4 6 7"), patience) // 6 is gone already
+	require.NoError(t, err)
+	require.Empty(t, response.Data)
+	require.Equal(t, 5, s.count(t, "orders"))
+	require.Equal(t, 0, s.count(t, "dead"))
 	require.NoError(t, s.checkFiles())
 }
 

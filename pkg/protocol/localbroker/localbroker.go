@@ -18,8 +18,8 @@ const (
 	// RoomSubject takes a request with the name of a topic. The broker deletes handled events if it is short of space,
 	// and responds with a Room as JSON.
 	RoomSubject = "_INBOX.dapr.room"
-	// ReleaseSubject takes a request with the sequence number of a dead letter that is done. The broker deletes it unless
-	// its topic has a subscriber, and responds with nothing, or with an error.
+	// ReleaseSubject takes a request with the sequence numbers of dead letters that are done, separated by spaces. The
+	// broker deletes each unless its topic has a subscriber, and responds with nothing, or with an error.
 	ReleaseSubject = "_INBOX.dapr.release"
 )
 

@@ -29,9 +29,9 @@ type Inspector interface {
 	Purge(ctx context.Context, topic string) error
 	// Unsubscribe removes a subscriber, so that the broker keeps no more events for it.
 	Unsubscribe(ctx context.Context, s Subscriber) error
-	// Release says that a dead letter was replayed or discarded. A broker that keeps dead letters for ever deletes it,
-	// unless the topic has a subscriber, whose acknowledgment then decides.
-	Release(ctx context.Context, topic string, at Position) error
+	// Release says that one or more dead letters were replayed or discarded. A broker that keeps dead letters for ever
+	// deletes them, unless the topic has a subscriber, whose acknowledgment then decides.
+	Release(ctx context.Context, topic string, letters ...Position) error
 	// Note returns the text that SetNote has stored in the broker under the topic and name, or "" if there is none.
 	Note(ctx context.Context, topic, name string) (string, error)
 	// SetNote stores up to 100 KiB of text in the broker, under a topic and a name. The sidecar records there the

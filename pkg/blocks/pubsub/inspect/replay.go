@@ -43,6 +43,8 @@ func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after br
 	// lastKept is the position of the latest dead letter that was not selected or has failed again. A range that is
 	// recorded as replayed starts after lastKept, so that this dead letter stays available.
 	lastKept := after
+	// Discarding calls no app, so nothing would be repeated, and one write records the whole page.
+	var discarded []doneLetter
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		at := l.stored.Position
 		result := topicapi.Result{Position: at.String(), ID: l.ID()}
@@ -50,11 +52,13 @@ func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after br
 			lastKept = at
 			return true
 		}
-		var failure error
-		if !req.Discard {
-			l.Trace.Parent = cmp.Or(l.traceParent, l.Trace.Parent)
-			failure = d.consumer.Resend(ctx, d.s, l.CloudEvent)
+		if req.Discard {
+			discarded = append(discarded, doneLetter{lastKept, at, l.origin})
+			response.Results = append(response.Results, result)
+			return len(response.Results) < maxReplayed && ctx.Err() == nil
 		}
+		l.Trace.Parent = cmp.Or(l.traceParent, l.Trace.Parent)
+		failure := d.consumer.Resend(ctx, d.s, l.CloudEvent)
 		if delivery.AppUnavailable(failure) {
 			response.Stopped = failure.Error()
 			return false
@@ -62,13 +66,17 @@ func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after br
 		if failure != nil {
 			lastKept = at
 			result.Error = failure.Error()
-		} else if err := d.markReplayed(ctx, lastKept, l); err != nil {
+		} else if err := d.markDone(ctx, doneLetter{lastKept, at, l.origin}); err != nil {
 			response.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.Secrets.Err(err))
 			return false
 		}
 		response.Results = append(response.Results, result)
 		return len(response.Results) < maxReplayed && ctx.Err() == nil
 	})
+	if err := d.markDone(ctx, discarded...); err != nil {
+		response.Results = response.Results[:0]
+		response.Stopped = fmt.Sprintf("some events stay dead letters: %v", d.broker.Secrets.Err(err))
+	}
 	if more {
 		response.Next = reached.String()
 	}
@@ -121,18 +129,32 @@ func isPosition(text string) bool {
 	return err == nil
 }
 
-// markReplayed records in the broker that the dead letters after a position, up to l, were replayed or discarded. The
-// write goes on even if the client has disconnected, because the app may already have processed the event.
-func (d *DeadLetters) markReplayed(ctx context.Context, after broker.Position, l *deadLetterEvent) error {
+// doneLetter is a dead letter that was replayed or discarded, as were all of its subscription between after and at.
+type doneLetter struct {
+	after, at broker.Position
+	origin    topicapi.Origin
+}
+
+// markDone records in the broker that dead letters were replayed or discarded. The write goes on even if the client has
+// disconnected, because the app may already have processed the events.
+func (d *DeadLetters) markDone(ctx context.Context, letters ...doneLetter) error {
+	if len(letters) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Timeout)
 	defer cancel()
-	if err := d.replayed.add(after, l.stored.Position); err != nil {
-		return err
+	var own []broker.Position
+	for _, l := range letters {
+		if err := d.replayed.add(l.after, l.at); err != nil {
+			return err
+		}
+		if l.origin.AppID != "" { // A dead letter without an origin can belong to other subscriptions too.
+			own = append(own, l.at)
+		}
 	}
-	// A dead letter without an origin can belong to other subscriptions too. The release comes first, because nothing
-	// would repeat it for a dead letter that the record has.
-	if l.origin.AppID != "" {
-		if err := d.inspector.Release(ctx, d.deadLetterTopic(), l.stored.Position); err != nil {
+	// The release comes first, because nothing would repeat it for a dead letter that the record has.
+	if len(own) > 0 {
+		if err := d.inspector.Release(ctx, d.deadLetterTopic(), own...); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -75,11 +76,15 @@ func isFull(err error) bool {
 }
 
 // Release implements broker.Inspector.
-func (d *driver) Release(ctx context.Context, _ string, at broker.Position) error {
+func (d *driver) Release(ctx context.Context, _ string, letters ...broker.Position) error {
 	if !d.isLocal {
 		return nil
 	}
-	response, err := d.conn.RequestWithContext(ctx, localbroker.ReleaseSubject, strconv.AppendUint(nil, at.Major, 10))
+	numbers := make([]string, len(letters))
+	for i, at := range letters {
+		numbers[i] = strconv.FormatUint(at.Major, 10)
+	}
+	response, err := d.conn.RequestWithContext(ctx, localbroker.ReleaseSubject, []byte(strings.Join(numbers, " ")))
 	switch {
 	case err != nil:
 		return err

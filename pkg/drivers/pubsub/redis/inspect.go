@@ -262,7 +262,7 @@ func (d *driver) trimAfterDrop(ctx context.Context, topic string) {
 }
 
 // Release implements broker.Inspector.
-func (d *driver) Release(ctx context.Context, topic string, at broker.Position) error {
+func (d *driver) Release(ctx context.Context, topic string, letters ...broker.Position) error {
 	if d.retentionChosen {
 		return nil
 	}
@@ -270,7 +270,11 @@ func (d *driver) Release(ctx context.Context, topic string, at broker.Position) 
 	if err != nil || len(all.groups)+len(all.broadcasts) > 0 {
 		return err
 	}
-	err = d.client.XDel(ctx, topic, fmt.Sprintf("%d-%d", at.Major, at.Minor)).Err()
+	ids := make([]string, len(letters))
+	for i, at := range letters {
+		ids[i] = fmt.Sprintf("%d-%d", at.Major, at.Minor)
+	}
+	err = d.client.XDel(ctx, topic, ids...).Err()
 	d.warnOfTrim(ctx, topic, err) // an account without XDEL can still replay
 	return nil
 }
