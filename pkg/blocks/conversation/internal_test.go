@@ -39,6 +39,41 @@ func TestScrub(t *testing.T) {
 	}
 }
 
+// scrubUnfiltered searches the whole text for each pattern.
+func scrubUnfiltered(text string) string {
+	for _, p := range personal() {
+		text = p.regexp.ReplaceAllString(text, "${kept}<"+p.name+">")
+	}
+	return text
+}
+
+// The seeds have the shortest match of each pattern.
+func FuzzScrubSkipsNoMatch(f *testing.F) {
+	shortest := []string{
+		"a@b.cd", strings.Repeat("f", 64), strings.Repeat("F", 40), strings.Repeat("a", 32), "aa-bb-cc-dd-ee-ff", "1.2.3.4", "a::b",
+		"GB29NWBKNWBKNWBK", "1-22-33-X", "978111X", "378282246310005", "488-23-3729", "+1222", "po box 1", "1 a st", "zip 12345",
+	}
+	for _, text := range shortest {
+		require.NotEqual(f, text, scrubUnfiltered(text))
+		f.Add(text)
+	}
+	f.Add(strings.Join(shortest, "\n") + "\r\n1\na st\n")
+	f.Fuzz(func(t *testing.T, text string) { require.Equal(t, scrubUnfiltered(text), scrub(text)) })
+}
+
+func BenchmarkScrub(b *testing.B) {
+	paragraph := strings.Repeat("The customer has asked about a late refund, and would like a call from us. ", 5) + "\n"
+	text := strings.Repeat(strings.Repeat(paragraph, 4)+"Order 4711 of 12 May went to ann@example.com. "+paragraph, 100)
+	for name, f := range map[string]func(string) string{"filtered": scrub, "unfiltered": scrubUnfiltered} {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(text)))
+			for b.Loop() {
+				f(text)
+			}
+		})
+	}
+}
+
 func TestScrubJSON(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"b":1, "a":2}`: `{"b":1, "a":2}`,
