@@ -87,6 +87,9 @@ func (p programs) ask(ctx context.Context, requests []valuecheck.Request) (respo
 
 // command returns a command without arguments. The caller must call release after it has ended.
 func (p programs) command(ctx context.Context, name string) (cmd *exec.Cmd, release func(), err error) {
+	if path, ok := install.FindCurrent(p.layout, p.source, name); ok { // unpacking would take most of the time of a check
+		return exec.CommandContext(ctx, path), func() {}, nil
+	}
 	content, err := embed.Open(p.source.Payload, name)
 	if err == nil {
 		defer content.Close()

@@ -57,3 +57,28 @@ func TestAFailureOfTheProgramIsReported(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestOnlyAnInstalledProgramThatIsCurrentIsUsed(t *testing.T) {
+	// A script reports the path that it runs from.
+	sourceOf := func(build string) install.Source {
+		script := "#!/bin/sh\n# " + build + "\necho \"[\\\"$0\\\"]\""
+		return install.Source{Version: "1.0.0", Payload: embedtest.Payload(t, "1.0.0", map[string]string{"daprd": script})}
+	}
+	l := layout.Layout{Root: filepath.Join(t.TempDir(), ".dapr")}
+	_, err := install.Init(t.Context(), l, sourceOf("a"), install.InitOptions{Slim: true})
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "c.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: c}\nspec: {type: state.in-memory}"), 0o600))
+	programOf := func(source install.Source) string {
+		result, err := lint.Check(nil, []string{file}, "")
+		require.NoError(t, err)
+		require.NoError(t, lint.AddRejectedValues(t.Context(), result, l, source))
+		require.Len(t, result.Mistakes, 1)
+		return result.Mistakes[0].Message
+	}
+
+	require.Equal(t, l.Daprd(), programOf(sourceOf("a")))
+	require.NotEqual(t, l.Daprd(), programOf(sourceOf("b")))
+	require.NoError(t, os.Chmod(l.Daprd(), 0o777))
+	require.NotEqual(t, l.Daprd(), programOf(sourceOf("a")))
+}

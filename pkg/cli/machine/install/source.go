@@ -70,6 +70,18 @@ func findDaprd(ctx context.Context, l layout.Layout, s Source) (string, error) {
 	return l.Daprd(), nil
 }
 
+// FindCurrent returns the path of an installed program that is the one inside the CLI, and that no other user can replace.
+// Unlike FindDaprd, it installs nothing.
+func FindCurrent(l layout.Layout, s Source, name string) (path string, ok bool) {
+	l = withPrograms(l)
+	manifest, _ := s.manifest() // whoever unpacks the program reports the error
+	inv, err := readInventory(l)
+	if l.Root == "" || manifest == nil || err != nil || l.CheckOwner() != nil {
+		return "", false
+	}
+	return l.Program(name), slices.ContainsFunc(manifest.Programs, func(p embed.Program) bool { return p.Name == name && isInstalled(l, inv, p) })
+}
+
 // AddAllDrivers installs daprd-all beside a daprd that FindDaprd has returned, if Init has left
 // it out.
 func AddAllDrivers(ctx context.Context, daprd string, s Source) error {
