@@ -3,6 +3,7 @@ package process
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -11,16 +12,17 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// snapshotTTL is how long a snapshot is used. It is far shorter than the system takes to use a process ID again.
+// snapshotTTL is how long a snapshot stays valid without a scan. It is far shorter than the system takes to use a process ID again.
 const snapshotTTL = 5 * time.Second
 
 // scanner finds the processes of runs. Each scan lists /proc, but skips the processes that a snapshot shows to belong
 // to something else. So the runs of a session read the files of an unrelated process once, and not for each scan.
 // The zero value is ready for use, and is safe for concurrent use.
 type scanner struct {
-	mu       sync.Mutex
-	taken    time.Time
+	mu sync.Mutex
+	// snapshot has the processes that each scan since the first has listed, and listed is the time of the last one.
 	snapshot map[int]origin
+	listed   time.Time
 }
 
 // origin is what a process has inherited from the run that has started it, if any.
@@ -57,12 +59,18 @@ func (s *scanner) find(f Footprint) (app, sidecar []int, err error) {
 func (s *scanner) candidates(f Footprint) ([]int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.taken) > snapshotTTL {
-		if err := s.takeSnapshot(); err != nil {
-			return nil, err
-		}
-	}
 	pids, err := otherProcesses()
+	if err != nil {
+		return nil, err
+	}
+	if time.Since(s.listed) > snapshotTTL {
+		s.snapshot = originsOf(pids)
+	}
+	s.listed = time.Now()
+	maps.DeleteFunc(s.snapshot, func(pid int, _ origin) bool { // a new process may get the ID of one that has ended
+		_, isListed := slices.BinarySearch(pids, pid)
+		return !isListed
+	})
 	return slices.DeleteFunc(pids, func(pid int) bool {
 		o, isKnown := s.snapshot[pid]
 		// The snapshot may show one of the run's two programs just after its fork, with the origin of this process.
@@ -71,28 +79,23 @@ func (s *scanner) candidates(f Footprint) ([]int, error) {
 		}
 		_, belongs := f.belongs(o.group, func() bool { return f.isIn(o.env) })
 		return !belongs
-	}), err
+	}), nil
 }
 
-func (s *scanner) takeSnapshot() error {
-	pids, err := otherProcesses()
-	if err != nil {
-		return err
-	}
-	s.snapshot = make(map[int]origin, len(pids))
+func originsOf(pids []int) map[int]origin {
+	origins := make(map[int]origin, len(pids))
 	for _, pid := range pids {
 		_, group, _ := look(pid)
 		env, _ := readEnvironment(pid) // that of another user's process cannot be read
 		if !bytes.Contains(env, []byte(runMarker)) {
 			env = nil
 		}
-		s.snapshot[pid] = origin{group, env}
+		origins[pid] = origin{group, env}
 	}
-	s.taken = time.Now()
-	return nil
+	return origins
 }
 
-// otherProcesses lists all processes except this one.
+// otherProcesses lists all processes except this one, in ascending order.
 func otherProcesses() ([]int, error) {
 	procs, err := procfs.AllProcs()
 	self := os.Getpid()
@@ -102,6 +105,7 @@ func otherProcesses() ([]int, error) {
 			pids = append(pids, proc.PID)
 		}
 	}
+	slices.Sort(pids)
 	return pids, err
 }
 

@@ -1,6 +1,9 @@
 package process
 
 import (
+	"fmt"
+	"math"
+	"os"
 	"os/exec"
 	"syscall"
 	"testing"
@@ -24,12 +27,13 @@ func sleeper(t *testing.T, env []string) int {
 	return cmd.Process.Pid
 }
 
-// lastingScanner has a snapshot that does not expire during a test.
+// lastingScanner has a snapshot that does not expire before the next scan.
 func lastingScanner(t *testing.T) *scanner {
 	t.Helper()
 	s := new(scanner)
-	require.NoError(t, s.takeSnapshot())
-	s.taken = time.Now().Add(time.Hour)
+	_, err := s.candidates(Footprint{Run: uuid.NewString()})
+	require.NoError(t, err)
+	s.listed = time.Now().Add(time.Hour)
 	return s
 }
 
@@ -65,9 +69,40 @@ func TestAProgramIsFoundThatASnapshotHasSeenBeforeItsExec(t *testing.T) {
 func TestAReusedProcessIDIsFoundWhenTheSnapshotHasExpired(t *testing.T) {
 	f := Footprint{Run: uuid.NewString()}
 	pid := sleeper(t, f.Mark(nil))
-	s := &scanner{taken: time.Now().Add(-2 * snapshotTTL), snapshot: map[int]origin{pid: {}}}
+	s := &scanner{listed: time.Now().Add(-2 * snapshotTTL), snapshot: map[int]origin{pid: {}}}
 
 	app, _, err := s.find(f)
 	require.NoError(t, err)
 	require.Equal(t, []int{pid}, app)
+}
+
+func TestASnapshotForgetsAProcessThatHasEnded(t *testing.T) {
+	const ended = math.MaxInt32
+	s := lastingScanner(t)
+	s.snapshot[ended] = origin{}
+
+	_, err := s.candidates(Footprint{Run: uuid.NewString()})
+	require.NoError(t, err)
+	require.NotContains(t, s.snapshot, ended)
+}
+
+// The app starts a process in another session when it is asked to end, and then exits.
+func TestEndFindsWhatTheAppStartsAsItEnds(t *testing.T) {
+	f := NewFootprint(t.TempDir(), time.Minute, nil)
+	app := exec.Command("sh", "-c", `trap 'setsid sleep 3600 & echo $!; exit' TERM; echo 0; while :; do sleep 1; done`)
+	app.Env = f.Mark(os.Environ())
+	app.SysProcAttr = OwnSession()
+	output, err := app.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, app.Start())
+	defer app.Wait()
+	f.App = app.Process.Pid
+	var stray int
+	_, err = fmt.Fscanln(output, &stray) // the trap is set
+	require.NoError(t, err)
+
+	require.NoError(t, (&Supervisor{footprint: f, scanner: new(scanner)}).End(t.Context()))
+	_, err = fmt.Fscanln(output, &stray)
+	require.NoError(t, err)
+	require.False(t, Alive(stray))
 }

@@ -28,9 +28,6 @@ const sidecarGrace = time.Second
 // KillTimeout is how long a killed process may take to end. On a busy machine, it waits for a processor.
 const KillTimeout = 10 * time.Second
 
-// scanInterval is the time between two scans for new processes of a run, while known ones are still ending.
-const scanInterval = 50 * time.Millisecond
-
 // runMarker is an environment variable of all processes of a run. It identifies processes
 // that have left the process group of the app. The value is the id of the run. If an app
 // is itself "dapr run", the ids of the outer runs come first, separated by slashes.
@@ -106,10 +103,11 @@ func (s *Supervisor) End(ctx context.Context) error {
 	s.footprint.Pause(ctx, instances.PauseEvents, instances.PauseCalls)
 	deadline := time.Now().Add(s.footprint.Grace)
 	share := min(sidecarGrace, s.footprint.Grace/4)
+	running := &census{find: s.find}
 	return errors.Join(
-		s.terminate(ctx, AppPart, deadline.Add(-share)),
-		s.terminate(ctx, SidecarPart, deadline.Add(-share/4)),
-		s.killAll(),
+		s.terminate(ctx, running, AppPart, deadline.Add(-share)),
+		s.terminate(ctx, running, SidecarPart, deadline.Add(-share/4)),
+		s.killAll(running),
 		s.footprint.sweep(),
 	)
 }
@@ -121,7 +119,7 @@ func (s *Supervisor) EndApp(ctx context.Context) error {
 	if s.footprint.Pause(ctx, instances.PauseCalls); ctx.Err() != nil {
 		return nil //nolint:nilerr // end goes on waiting
 	}
-	if err := s.terminate(ctx, AppPart, time.Now().Add(s.footprint.Grace)); err != nil || ctx.Err() != nil {
+	if err := s.terminate(ctx, &census{find: s.find}, AppPart, time.Now().Add(s.footprint.Grace)); err != nil || ctx.Err() != nil {
 		return err // end gives the app the rest of its time
 	}
 	left, err := s.Members(AppPart)
@@ -141,30 +139,20 @@ func (s *Supervisor) Killed(app *Process) bool {
 
 // Members lists the running processes of a part.
 func (s *Supervisor) Members(which Part) ([]int, error) {
-	if which == SidecarPart && s.footprint.Sidecar == 0 {
-		return nil, nil // without a scan of all processes
-	}
-	app, sidecar, err := s.find()
-	if which == AppPart {
-		return app, err
-	}
-	return sidecar, err
+	running := census{find: s.find}
+	err := running.update()
+	return running.parts[which], err
 }
 
 // terminate asks all processes of a part to end, and waits for them until the deadline.
-func (s *Supervisor) terminate(ctx context.Context, which Part, deadline time.Time) error {
+func (s *Supervisor) terminate(ctx context.Context, running *census, which Part, deadline time.Time) error {
 	asked := make(map[int]bool)
 	heard := false
-	var pids []int
-	var scanned time.Time
-	return Poll(ctx, deadline, func() (done bool, err error) {
-		if time.Since(scanned) < scanInterval && slices.ContainsFunc(pids, Alive) {
-			return false, nil
-		}
-		scanned = time.Now()
-		if pids, err = s.Members(which); err != nil {
+	return Poll(ctx, deadline, func() (bool, error) {
+		if err := running.update(); err != nil {
 			return true, err
 		}
+		pids := running.parts[which]
 		for _, pid := range pids {
 			// Processes may have started others since the last scan.
 			if !asked[pid] {
@@ -179,17 +167,16 @@ func (s *Supervisor) terminate(ctx context.Context, which Part, deadline time.Ti
 
 // killAll kills all processes of the run. It repeats this until none is left, because
 // processes may start others meanwhile.
-func (s *Supervisor) killAll() error {
+func (s *Supervisor) killAll(running *census) error {
 	var left []int
 	err := Poll(context.Background(), time.Now().Add(KillTimeout), func() (bool, error) {
-		app, sidecar, err := s.find()
-		if err != nil {
+		if err := running.update(); err != nil {
 			return true, err
 		}
-		if len(app) > 0 {
+		if len(running.parts[AppPart]) > 0 {
 			s.killedApp = s.footprint.App
 		}
-		left = slices.Concat(app, sidecar)
+		left = running.all()
 		s.kill(left)
 		return len(left) == 0, nil
 	})
