@@ -24,18 +24,22 @@ const (
 )
 
 // batch is the SDK's batch processor for one exporter. It adds lines in the log about lost spans,
-// which the SDK reports only to a logger of the whole process.
+// which the SDK reports only to a logger of the whole process. It also replaces the SDK's timer, which would
+// wake an idle sidecar every second.
 type batch struct {
 	sdktrace.SpanProcessor
 	exporter *reportingExporter
 	// unsampled says that the batch takes the spans that are not sampled, instead of the sampled ones.
 	unsampled bool
+	// flushPending is true from the start of the timer to the end of its flush.
+	flushPending, isShutDown atomic.Bool
 }
 
 // newBatch starts a batch. to names the exporter's server in the log.
 func (t *Tracer) newBatch(e sdktrace.SpanExporter, to string) *batch {
 	r := &reportingExporter{SpanExporter: e, to: to, log: t.o.Log, hide: t.o.Hide}
-	return &batch{SpanProcessor: sdktrace.NewBatchSpanProcessor(r, sdktrace.WithBatchTimeout(sendEvery), sdktrace.WithMaxQueueSize(mostWaiting)), exporter: r}
+	const queueSize = mostWaiting + 1 // a flush takes a place too
+	return &batch{SpanProcessor: sdktrace.NewBatchSpanProcessor(r, sdktrace.WithBatchTimeout(time.Hour), sdktrace.WithMaxQueueSize(queueSize)), exporter: r}
 }
 
 // OnEnd implements sdktrace.SpanProcessor. It drops a span before the SDK's queue is full, so that it can count it.
@@ -52,6 +56,27 @@ func (b *batch) OnEnd(s sdktrace.ReadOnlySpan) {
 		return
 	}
 	b.SpanProcessor.OnEnd(s)
+	b.scheduleFlush()
+}
+
+func (b *batch) scheduleFlush() {
+	if b.flushPending.CompareAndSwap(false, true) {
+		time.AfterFunc(sendEvery, b.flush)
+	}
+}
+
+func (b *batch) flush() {
+	_ = b.ForceFlush(context.Background()) // the exporter logs its errors
+	b.flushPending.Store(false)
+	if b.exporter.waiting.Load() > 0 && !b.isShutDown.Load() { // these spans have ended during the flush
+		b.scheduleFlush()
+	}
+}
+
+// Shutdown implements sdktrace.SpanProcessor.
+func (b *batch) Shutdown(ctx context.Context) error {
+	b.isShutDown.Store(true)
+	return b.SpanProcessor.Shutdown(ctx)
 }
 
 // weight returns how many spans this one counts as.
