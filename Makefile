@@ -233,13 +233,14 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 
 bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTORY also compares with Restate, Temporal and DBOS
 	$(RUN) ./test/bench
-	@.ci/deps test servers bench baseline regressions
+	@.ci/deps test servers bench baseline regressions previous-cli
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Broadcast -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench 'Overload|Backlog|Distant|LoneCaller|CPUTime' -benchtime 1x -timeout 3h ./test/bench $(if $(BACKLOG),-backlog $(BACKLOG))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Entity -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench 'RetryAll|Engine|Holds|Activations|Syncs' -benchtime 1x -timeout 1h ./test/bench -previous ../../.cache/regressions/release
+	$(SETTINGS) $(TEST) -run '^$$' -bench 'Stop|Idle|ListIDs' -benchtime 1x ./test/bench -previous ../../.cache/previous-cli
 	$(SETTINGS) $(TEST) -run '^$$' -bench Scheduler -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench

@@ -20,6 +20,9 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
+	if len(os.Args) > 1 && os.Args[1] == emptyAppArgument {
+		panic(serveEmptyApp())
+	}
 	m.Run()
 }
 
