@@ -3,7 +3,9 @@ package resource
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
@@ -203,6 +205,16 @@ type SecretsScope struct {
 	AllowedSecrets []string `json:"allowedSecrets,omitempty"`
 	// DeniedSecrets are the secrets that may not be read.
 	DeniedSecrets []string `json:"deniedSecrets,omitempty"`
+}
+
+// Allows reports whether an app may read a secret. With AllowedSecrets, the other fields have no effect. DeniedSecrets also
+// hold for the other names of a secret, which isAlias recognizes. The zero value allows all.
+func (s SecretsScope) Allows(name string, isAlias func(name, other string) bool) bool {
+	isDenied := func(denied string) bool { return name == denied || isAlias(name, denied) }
+	if len(s.AllowedSecrets) > 0 {
+		return slices.Contains(s.AllowedSecrets, name)
+	}
+	return !slices.ContainsFunc(s.DeniedSecrets, isDenied) && !strings.EqualFold(s.DefaultAccess, "deny")
 }
 
 // AccessControl says which apps may call this app.

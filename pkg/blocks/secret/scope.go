@@ -1,11 +1,6 @@
 package secret
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/hyperdapr/dapr/pkg/resource"
-)
+import "github.com/hyperdapr/dapr/pkg/resource"
 
 // scopes has the Configuration's restrictions for each store.
 type scopes map[string]resource.SecretsScope
@@ -18,18 +13,7 @@ func newScopes(list []resource.SecretsScope) scopes {
 	return s
 }
 
-// allow reports whether the app may read the secret. If the store has allowedSecrets,
-// the app may read only these, and the other fields have no effect.
-// deniedSecrets also hold for the other names of a secret.
+// allow reports whether the app may read the secret.
 func (s scopes) allow(store, key string, names Naming) bool {
-	scope, restricted := s[store]
-	switch {
-	case !restricted:
-		return true
-	case len(scope.AllowedSecrets) > 0:
-		return slices.Contains(scope.AllowedSecrets, key)
-	case slices.ContainsFunc(scope.DeniedSecrets, func(denied string) bool { return key == denied || names.IsAlias(key, denied) }):
-		return false
-	}
-	return !strings.EqualFold(scope.DefaultAccess, "deny")
+	return s[store].Allows(key, names.IsAlias)
 }

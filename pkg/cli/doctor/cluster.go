@@ -305,7 +305,9 @@ func (s *snapshot) weigh(w kubernetes.Workload, f Finding) Finding {
 			continue
 		}
 		f.Why = othersServe(ready)
-		isBroken := func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" && !kubernetes.PodReady(pod) && !s.isStarting(pod) }
+		isBroken := func(pod *corev1.Pod) bool {
+			return pod.Spec.NodeName != "" && !kubernetes.PodReady(pod) && !s.isStarting(pod)
+		}
 		if !slices.ContainsFunc(service.pods, isBroken) {
 			f.Level = Warning
 		}

@@ -129,7 +129,7 @@ func TestTheServersAndBackupsOfAProject(t *testing.T) {
 		"no exec": {func(w *shopWorld) { w.execErr = errors.New("forbidden") }, []string{
 			"info: the server shop/shop-postgres is ready, but its free space is unknown", "info: the server shop/shop-redis is ready, but",
 		}},
-		"empty": {func(w *shopWorld) { w.store.MissingTable = "state" }, []string{"error: the server of the component statestore in the project shop/shop is empty"}},
+		"empty":   {func(w *shopWorld) { w.store.MissingTable = "state" }, []string{"error: the server of the component statestore in the project shop/shop is empty"}},
 		"flushed": {func(w *shopWorld) { w.broker.MissingTable = "paid" }, []string{"error: the server of the component pubsub in the project shop/shop has been emptied"}},
 		"own servers": {func(w *shopWorld) {
 			w.useOwnServers()

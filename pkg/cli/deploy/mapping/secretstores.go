@@ -148,14 +148,6 @@ func (s SecretStore) Encrypts(key string) bool { return slices.Contains(s.encryp
 // Allows reports whether the sidecar of an app would give it a value.
 func (s SecretStore) Allows(appID, key string) bool {
 	scope, isLoaded := s.scopes[appID]
-	secret := s.secretOf(key)
-	switch {
-	case !isLoaded:
-		return false
-	case len(scope.AllowedSecrets) > 0:
-		return slices.Contains(scope.AllowedSecrets, secret)
-	case slices.Contains(scope.DeniedSecrets, secret):
-		return false
-	}
-	return !strings.EqualFold(scope.DefaultAccess, "deny")
+	hasNoAlias := func(_, _ string) bool { return false }
+	return isLoaded && scope.Allows(s.secretOf(key), hasNoAlias)
 }
