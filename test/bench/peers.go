@@ -23,11 +23,20 @@ const (
 
 const restateTitle, dbosTitle = "Restate", "DBOS on PostgreSQL"
 
+// These goals of the setup of "dapr init" hold with the most callers.
+const (
+	// writtenGoal is the most bytes that the sidecar should write for a step.
+	writtenGoal = 10_000
+	// tracesGoal is the most CPU time that traces should add to a step, in percent.
+	tracesGoal = 8
+)
+
 // contender is a workflow engine with its app.
 type contender struct {
 	title string
 	app   *process
-	// engine and database are the processes whose CPU time counts. engine includes app if the engine is a library.
+	// engine and database are the processes whose CPU time counts. engine includes app if the engine is a library. Its
+	// first process stores the steps, unless there is a database.
 	engine, database []*process
 	// peer is the title of the contender to compare with, and goal the most that this one should need of its CPU time.
 	peer string
@@ -35,6 +44,8 @@ type contender struct {
 	// traced says that the sidecar sends all spans to the local service, which listens at the address collector.
 	traced    bool
 	collector string
+	// untraced is the title of the contender that differs from a traced one only in that.
+	untraced string
 }
 
 // failed stops the contender, and adds the logs of its app and its engine to err.
@@ -53,7 +64,11 @@ func (c *contender) failed(err error) error {
 type effort struct {
 	steps                          int
 	elapsed, engine, database, app time.Duration
+	written                        int64 // bytes, by the process that stores the steps
 }
+
+// cpu returns the CPU time of a step in the engine and its database.
+func (e effort) cpu() time.Duration { return e.perStep(e.engine + e.database) }
 
 func (e effort) perStep(d time.Duration) time.Duration { return d / time.Duration(e.steps) }
 
@@ -69,7 +84,7 @@ func (b *bench) comparePeers(ctx context.Context, other *bench, out io.Writer) e
 			return c.failed(err)
 		}
 	}
-	rows := [][]string{{"engine", "callers", "steps/s", "engine's CPU/step", "of that, the database", "× peer", "goal", "app's CPU/step"}}
+	rows := [][]string{{"engine", "callers", "steps/s", "engine's CPU/step", "of that, the database", "× peer", "goal", "app's CPU/step", "written/step", "traces add"}}
 	for _, callers := range b.connections {
 		fmt.Fprintf(b.progress, "workflow engines, %d callers\n", callers)
 		efforts := make(map[string]effort)
@@ -97,20 +112,32 @@ func (b *bench) comparePeers(ctx context.Context, other *bench, out io.Writer) e
 
 func (c *contender) row(callers int, hasGoal bool, efforts map[string]effort) []string {
 	e := efforts[c.title]
-	cpu := e.perStep(e.engine + e.database)
-	var database, ratio, goal string
+	var database, ratio, goal, written, traces string
 	if c.database != nil {
 		database = micros(e.perStep(e.database))
+	} else {
+		bytes := float64(e.written) / float64(e.steps)
+		written = fmt.Sprintf("%.1f KB", bytes/1000)
+		if hasGoal && c.traced && c.goal > 0 {
+			written += fmt.Sprintf(", ≤ %d: %s", writtenGoal/1000, met(bytes <= writtenGoal))
+		}
+	}
+	if untraced, ok := efforts[c.untraced]; ok {
+		percent := 100 * (float64(e.cpu())/float64(untraced.cpu()) - 1)
+		traces = fmt.Sprintf("%.0f %%", percent)
+		if hasGoal && c.goal > 0 {
+			traces += fmt.Sprintf(", ≤ %d: %s", tracesGoal, met(percent <= tracesGoal))
+		}
 	}
 	if peer, ok := efforts[c.peer]; ok {
-		times := float64(cpu) / float64(peer.perStep(peer.engine+peer.database))
+		times := float64(e.cpu()) / float64(peer.cpu())
 		ratio = fmt.Sprintf("%.2f", times)
 		if hasGoal && c.goal > 0 {
 			goal = fmt.Sprintf("≤ %.3g: %s", c.goal, met(times <= c.goal))
 		}
 	}
 	rate := fmt.Sprintf("%.0f", float64(e.steps)/e.elapsed.Seconds())
-	return []string{c.title, strconv.Itoa(callers), rate, micros(cpu), database, ratio, goal, micros(e.perStep(e.app))}
+	return []string{c.title, strconv.Itoa(callers), rate, micros(e.cpu()), database, ratio, goal, micros(e.perStep(e.app)), written, traces}
 }
 
 // measure adds one turn to an effort. A median of turns would leave out rare work, such as a checkpoint.
@@ -125,7 +152,9 @@ func (c *contender) measure(ctx context.Context, callers int, e effort) (effort,
 				*total += time.Duration(sign) * cpu
 			}
 		}
-		return nil
+		written, err := bytesWritten(c.engine[0].pid())
+		e.written += int64(sign) * written
+		return err
 	}
 	if err := add(-1); err != nil {
 		return e, err

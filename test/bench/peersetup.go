@@ -57,9 +57,10 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 		contender
 		start func(context.Context, *contender) error
 	}
+	const ours, others = "ours on SQLite", "the other build on SQLite"
 	entries := []entry{
-		{contender{title: "ours after dapr init", peer: restateTitle, goal: 1, traced: true}, b.oursOnSQLite("")},
-		{contender{title: "ours on SQLite", peer: restateTitle, goal: 0.5}, b.oursOnSQLite("")},
+		{contender{title: "ours after dapr init", peer: restateTitle, goal: 0.9, traced: true, untraced: ours}, b.oursOnSQLite("")},
+		{contender{title: ours, peer: restateTitle, goal: 0.5}, b.oursOnSQLite("")},
 		{contender{title: "ours on SQLite, commits not synced", peer: restateTitle}, b.oursOnSQLite(unsynced)},
 		{contender{title: restateTitle}, b.startRestate},
 		{contender{title: "Temporal's development server", peer: restateTitle}, b.startTemporal},
@@ -68,8 +69,8 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 	}
 	if other != nil {
 		entries = append(entries,
-			entry{contender{title: "the other build after dapr init", peer: restateTitle, traced: true}, other.oursOnSQLite("")},
-			entry{contender{title: "the other build on SQLite", peer: restateTitle}, other.oursOnSQLite("")},
+			entry{contender{title: "the other build after dapr init", peer: restateTitle, traced: true, untraced: others}, other.oursOnSQLite("")},
+			entry{contender{title: others, peer: restateTitle}, other.oursOnSQLite("")},
 			entry{contender{title: "the other build on PostgreSQL", peer: dbosTitle}, other.oursOnPostgres})
 	}
 	for _, e := range entries {

@@ -303,3 +303,17 @@ func memoryOf(pid int) (memory, error) {
 	}
 	return kib << 10, nil
 }
+
+// bytesWritten returns how many bytes a process has written to the disk so far. The kernel counts a whole page of its
+// cache whenever a write makes that dirty.
+func bytesWritten(pid int) (written int64, err error) {
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, fmt.Errorf("read the bytes written (Linux only): %w", err)
+	}
+	_, rest, _ := strings.Cut(string(data), "\nwrite_bytes:")
+	if _, err := fmt.Sscan(rest, &written); err != nil {
+		return 0, fmt.Errorf("/proc/%d/io: write_bytes: %w", pid, err)
+	}
+	return written, nil
+}
