@@ -22,7 +22,8 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"", "connections", "CPU µs/request", "the other", "difference", "requests/s", "the other", "difference"}}
+	rows := [][]string{{"", "connections", "CPU µs/request", "the other", "difference", "requests/s", "the other", "difference",
+		"p50 µs", "the other", "p99 µs", "the other"}}
 	for i, g := range ours.groups {
 		others := theirs.groups[i].subjects
 		for _, s := range g.subjects {
@@ -33,11 +34,14 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 			}
 			for _, connections := range b.connections {
 				fmt.Fprintf(b.progress, "%s, %d connections\n", title, connections)
-				cpu, rate, err := b.inTurns(ctx, [2]subject{s, others[j]}, connections)
+				turns, err := b.alternate(ctx, [2]subject{s, others[j]}, connections)
 				if err != nil {
 					return fmt.Errorf("%s, %d connections: %w", title, connections, err)
 				}
-				rows = append(rows, slices.Concat([]string{title, strconv.Itoa(connections)}, difference("%.1f", cpu), difference("%.0f", rate)))
+				rows = append(rows, slices.Concat(
+					[]string{title, strconv.Itoa(connections)},
+					difference("%.1f", turns.cpu()), difference("%.0f", turns.rate()), turns.latency(50), turns.latency(99),
+				))
 			}
 		}
 	}
@@ -113,20 +117,58 @@ func compareFootprints(ours, theirs side) ([][]string, error) {
 
 // inTurns returns the CPU time of a request in µs, and the requests in a second, of both subjects.
 func (b *bench) inTurns(ctx context.Context, pair [2]subject, connections int) (cpu, rate [2]float64, err error) {
-	var cpus, rates [2][]float64
+	turns, err := b.alternate(ctx, pair, connections)
+	if err != nil {
+		return cpu, rate, err
+	}
+	return turns.cpu(), turns.rate(), nil
+}
+
+// pairedTurns has the turns of two subjects.
+type pairedTurns [2][]row
+
+// alternate measures two subjects in turns.
+func (b *bench) alternate(ctx context.Context, pair [2]subject, connections int) (turns pairedTurns, err error) {
 	for round := range max(b.duration/b.turn, 1) + 1 {
 		for i, s := range pair {
 			r, err := measureSubject(ctx, s, connections, b.turn)
 			if err != nil {
-				return cpu, rate, err
+				return turns, err
 			}
 			if round > 0 { // the first one warms up
-				cpus[i] = append(cpus[i], float64(r.cpu)/float64(time.Microsecond))
-				rates[i] = append(rates[i], r.load.perSecond())
+				turns[i] = append(turns[i], r)
 			}
 		}
 	}
-	return [2]float64{median(cpus[0]), median(cpus[1])}, [2]float64{median(rates[0]), median(rates[1])}, nil
+	return turns, nil
+}
+
+// cpu returns the CPU time of a request in µs.
+func (t pairedTurns) cpu() [2]float64 {
+	return t.medians(func(r row) float64 { return float64(r.cpu) / float64(time.Microsecond) })
+}
+
+// rate returns the requests in a second.
+func (t pairedTurns) rate() [2]float64 {
+	return t.medians(func(r row) float64 { return r.load.perSecond() })
+}
+
+// latency returns a percentile of the time of a request in µs.
+func (t pairedTurns) latency(percent int) []string {
+	both := t.medians(func(r row) float64 { return float64(r.load.percentile(percent).Microseconds()) })
+	return []string{fmt.Sprintf("%.0f", both[0]), fmt.Sprintf("%.0f", both[1])}
+}
+
+// medians returns each subject's median of a figure of its turns.
+func (t pairedTurns) medians(figure func(row) float64) (both [2]float64) {
+	for i, turns := range t {
+		figures := make([]float64, len(turns))
+		for j, r := range turns {
+			figures[j] = figure(r)
+		}
+		both[i] = median(figures)
+	}
+	return both
 }
 
 func median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
