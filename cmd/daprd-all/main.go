@@ -15,6 +15,6 @@ import (
 func main() {
 	// Many drivers, middleware and the exporter for Zipkin use or copy this transport.
 	sidecar.NoticeSilence(http.DefaultTransport.(*http.Transport))
-	err := sidecar.Main(sidecar.CaptureLibraryLogs(context.Background()), os.Args[1:], os.LookupEnv, os.Stdin, os.Stdout, os.Stderr)
+	err := sidecar.Main(sidecar.OwnProcess(context.Background()), os.Args[1:], os.LookupEnv, os.Stdin, os.Stdout, os.Stderr)
 	os.Exit(sidecar.ExitCode(err))
 }

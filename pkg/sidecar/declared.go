@@ -75,6 +75,8 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 			renewed = s.identity.nextRenewal()
 		}
 		secrets := resolved.Hider() // before the driver can change the settings
+		release := s.o.processors.hold()
+		defer release()
 		return passwords.explain(secrets.Err(s.openAsApp(openCtx, owner, resolved)))
 	})
 	secretChanged := d.WaitStale

@@ -1,7 +1,6 @@
 package sidecar
 
 import (
-	"context"
 	"io"
 	"log/slog"
 
@@ -10,19 +9,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-type captureKey struct{}
-
-// CaptureLibraryLogs returns a context with which Main also takes over the loggers of the process. Libraries such as
-// that of multicast DNS would otherwise print plain text between lines of JSON. It is for a program's main function.
-func CaptureLibraryLogs(ctx context.Context) context.Context {
-	return context.WithValue(ctx, captureKey{}, true)
-}
-
-// captureLibraryLogs sends the lines of the packages log, slog and grpclog to a logger, if the context asks for that.
-func captureLibraryLogs(ctx context.Context, to *slog.Logger, env LookupEnv) {
-	if ctx.Value(captureKey{}) == nil {
-		return
-	}
+// captureLibraryLogs sends the lines of the packages log, slog and grpclog to a logger. Libraries such as that of
+// multicast DNS would otherwise print plain text between lines of JSON.
+func captureLibraryLogs(to *slog.Logger, env LookupEnv) {
 	to = telemetry.Scope(to, "dapr.contrib")
 	slog.SetDefault(to)
 	if env.get("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {

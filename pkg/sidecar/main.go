@@ -61,7 +61,13 @@ func Main(ctx context.Context, args []string, env LookupEnv, stdin io.Reader, st
 	log := telemetry.NewLogger(outputs, telemetry.LogOptions{
 		Level: o.LogLevel, JSON: o.LogAsJSON, TimeFormat: o.logs.TimeFormat, AppID: o.AppID, Version: version.Version(),
 	})
-	captureLibraryLogs(ctx, log, env)
+	if ownsProcess(ctx) {
+		captureLibraryLogs(log, env)
+		useFdatasync()
+		var stopGoverning func()
+		o.processors, stopGoverning = governProcessors(ctx, env)
+		defer stopGoverning()
+	}
 	if err := checkTimeZone(env.get("TZ")); err != nil {
 		telemetry.Scope(log, scopeRuntime).Warn("the local time is UTC; set TZ to a name such as Europe/Berlin", "error", err)
 	}

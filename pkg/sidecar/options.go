@@ -141,6 +141,8 @@ type Options struct {
 	transfer bool
 	// memoryLimit is how many bytes the sidecar may use, or 0 if that is unknown.
 	memoryLimit int64
+	// processors is nil unless the sidecar chooses its number of processors.
+	processors *processorGovernor
 	// workerPings is the interval of pings to workflow workers, or 0 for the default.
 	workerPings time.Duration
 	// takenPortFile, if not empty, is a file that exists while another program has the app's port.
