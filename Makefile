@@ -157,16 +157,16 @@ test-walkthrough: build ## run the walkthrough and the upgrade from the previous
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS   ?= 2
-FIRST_HALF := ^Test(AirGapped|BrokenReplica|HighAvailability|Migration|Operations|Actors|MovingState|Testcontainers|Deploy)$$
+FIRST_HALF := ^Test(AirGapped|BrokenReplica|HighAvailability|Migration|Operations|Actors|MovingState|Testcontainers|Deploy|Road|Rollback)$$
 test-kubernetes: build ## run all tests that need a cluster, in two clusters (root)
 	@.ci/deps cluster apps previous-all docker year
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
 
 test-first-cluster:
-	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -timeout 80m -run '$(FIRST_HALF)'
+	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -timeout 150m -run '$(FIRST_HALF)'
 
 test-second-cluster:
-	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && "$$@"' sh $(CLUSTER_TEST) -timeout 80m -skip '$(FIRST_HALF)'
+	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && "$$@"' sh $(CLUSTER_TEST) -timeout 150m -skip '$(FIRST_HALF)'
 
 EMULATED_TEST := $(TEST) -tags emulated,$(TAG) -timeout 30m -v ./test/portable
 
