@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/machine/runfile"
+	"github.com/hyperdapr/dapr/pkg/resource/sidecaroption"
 )
 
 func readApps(t *testing.T, entries ...string) (*runfile.File, error) {
@@ -30,6 +31,18 @@ func TestAppsShareADatabaseByItsOwner(t *testing.T) {
 	}
 	assert.Empty(t, file.Apps[2].Database)
 	assert.Empty(t, file.Apps[2].Env)
+}
+
+func TestTheCommonHealthCheckIsForAppsWithAPort(t *testing.T) {
+	dir := t.TempDir()
+	const text = `{version: 1, common: {enableAppHealthCheck: true}, apps: [{appID: migrate, appDirPath: .}, {appID: web, appDirPath: ., appPort: 0},
+  {appID: own, appDirPath: ., enableAppHealthCheck: true}]}`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, runfile.Name), []byte(text), 0o600))
+	file, err := runfile.Source{Path: dir}.Read(func(*runfile.App) error { return nil })
+	require.NoError(t, err)
+	for _, app := range file.Apps {
+		assert.Equal(t, app.AppID != "migrate", app.Sidecar.IsOn(sidecaroption.AppHealthCheck), app.AppID)
+	}
 }
 
 func TestADatabaseNeedsAnOwner(t *testing.T) {

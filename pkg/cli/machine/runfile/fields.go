@@ -314,6 +314,12 @@ func (r *reader) app(field, base string, f one, common shared) App {
 	if f.AppPort != nil {
 		o.AppPort, o.FreeAppPort = max(*f.AppPort, 0), *f.AppPort == 0
 	}
+	// The common health check is meant for the apps with a port, and not for a worker or a migration.
+	hasPort := o.AppPort != 0 || o.FreeAppPort
+	asksItself := f.Options.over(nil).IsOn(sidecaroption.AppHealthCheck)
+	if r.isSelfHosted && !hasPort && !asksItself {
+		o.Sidecar = o.Sidecar.With(sidecaroption.AppHealthCheck, "")
+	}
 	for id, stage := range f.DependsOn {
 		if o.DependsOn == nil {
 			o.DependsOn = make(map[string]runner.Stage)
