@@ -113,7 +113,11 @@ func (opts *options) printComposeSteps(project *mapping.Project, t *export.Trans
 	} else if imagetag.ReleasedImage() == "" {
 		load = "\n    dapr image save - | docker load"
 	}
-	opts.Status.Info("To start it in that directory:%s\n    docker compose up --build --wait --remove-orphans", load)
+	var migrate string
+	if t.LastMigration != "" { // "up" alone would stop the old apps before it finds that a migration fails.
+		migrate = "docker compose build && docker compose run --rm " + t.LastMigration + " && "
+	}
+	opts.Status.Info("To start it in that directory:%s\n    %sdocker compose up --build --wait --remove-orphans", load, migrate)
 	opts.Status.Info("Before version 29, Docker Engine can leave its containers stopped after a reboot: let each boot run that command")
 	for _, appID := range slices.Sorted(maps.Keys(t.Services)) {
 		opts.Status.Info("The app %s listens on %s", appID, strings.Join(t.Services[appID], ", "))

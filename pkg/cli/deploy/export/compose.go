@@ -50,6 +50,8 @@ type Translation struct {
 	Services map[string][]string
 	// Warnings name the local secrets that the export lacks.
 	Warnings []string
+	// LastMigration is the service that each app waits for, or "". It waits for the other migrations.
+	LastMigration string
 
 	dir    string
 	files  Files
@@ -70,10 +72,9 @@ type translator struct {
 	services, volumes tree
 	// servers has what each sidecar waits for.
 	servers tree
-	// lastMigration is the service that each app waits for, or "". databases has those with a service so far.
-	lastMigration string
-	databases     []projectchart.Database
-	obstacles     []error
+	// databases has those with a service so far.
+	databases []projectchart.Database
+	obstacles []error
 }
 
 type tree = map[string]any

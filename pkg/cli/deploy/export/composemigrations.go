@@ -17,7 +17,7 @@ func (t *translator) addMigrations(jobs []batchv1.Job) {
 		service := t.container(p, tree{})
 		service["depends_on"] = t.prerequisites(p)
 		t.addOneShot(strings.ToLower(p.appID), service)
-		t.lastMigration = strings.ToLower(p.appID)
+		t.LastMigration = strings.ToLower(p.appID)
 	}
 }
 
@@ -25,8 +25,8 @@ func (t *translator) addMigrations(jobs []batchv1.Job) {
 func (t *translator) prerequisites(p pod) tree {
 	completed := tree{"condition": "service_completed_successfully"}
 	all := tree{}
-	if t.lastMigration != "" {
-		all[t.lastMigration] = completed
+	if t.LastMigration != "" {
+		all[t.LastMigration] = completed
 	}
 	if i := slices.IndexFunc(p.initContainers, func(c corev1.Container) bool { return c.Name == projectchart.DatabaseContainer }); i >= 0 {
 		all[t.addDatabase(p.values.Database, p.initContainers[i])] = completed
