@@ -254,6 +254,7 @@ func (s *yearStory) failingMigration(t *testing.T, _ cluster) {
 	defer s.files.edit(t, "migrate.py", "# next step", `ledger.run("ALTER TABLE sails ADD COLUMN wind text")`)()
 	require.Contains(t, s.daprFails(t, "deploy", "-e", "production", "--yes"), `relation "sails" does not exist`)
 	require.Equal(t, before, s.ofApps(t, productionSpace, "", podName))
+	require.Regexp(t, `migrate +failed`, s.dapr(t, "status", "-e", "production"))
 }
 
 func (s *yearStory) rollback(t *testing.T, _ cluster) {

@@ -72,7 +72,7 @@ func environmentRun(ctx context.Context, opts *statusOptions) error {
 
 func (s environmentStatus) write(w io.Writer, now time.Time) error {
 	fmt.Fprintln(w, printable.Sprintf("%s in %s (namespace %s)", s.Project, s.Environment, s.Namespace))
-	for _, table := range []cmdutil.Table{s.appTable(), s.releaseTable(now), s.serverTable()} {
+	for _, table := range []cmdutil.Table{s.appTable(), s.migrationTable(), s.releaseTable(now), s.serverTable()} {
 		if len(table.Rows) == 0 {
 			continue
 		}
@@ -95,6 +95,14 @@ func (s environmentStatus) appTable() cmdutil.Table {
 			app.AppID, app.Health, fmt.Sprintf("%d/%d", app.Ready, app.Replicas), versionOf(app.Commit, app.Dirty),
 			strings.Join(app.Hosts, ","), longDigest.ReplaceAllString(app.Image, "$1"), app.Problem,
 		})
+	}
+	return table
+}
+
+func (s environmentStatus) migrationTable() cmdutil.Table {
+	table := cmdutil.Table{Headers: []string{"MIGRATION", "STATE", "LOG"}}
+	for _, m := range s.Migrations {
+		table.Rows = append(table.Rows, []string{m.AppID, m.State, "dapr logs -e " + s.Environment + " " + m.AppID})
 	}
 	return table
 }

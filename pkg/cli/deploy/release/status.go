@@ -8,7 +8,9 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
@@ -20,8 +22,17 @@ import (
 // Status is the state of a release. Its JSON form is a part of the output of "dapr status -e".
 type Status struct {
 	Apps []AppStatus `json:"apps"`
+	// Migrations has those of the last deployment that have not completed.
+	Migrations []MigrationStatus `json:"migrations,omitempty"`
 	// Releases has the revisions that Helm keeps, newest first.
 	Releases []Revision `json:"releases"`
+}
+
+// MigrationStatus is the state of a migration.
+type MigrationStatus struct {
+	AppID string `json:"appId"`
+	// State is running or failed.
+	State string `json:"state"`
 }
 
 // AppStatus is the state of an app that keeps running.
@@ -66,6 +77,7 @@ type snapshot struct {
 	workloads   []kubernetes.Workload
 	deployments []appsv1.Deployment
 	pods        []corev1.Pod
+	migrations  []batchv1.Job
 }
 
 func (s *snapshot) current() revision { return s.history[len(s.history)-1] }
@@ -90,6 +102,13 @@ func (r *Release) snapshot(ctx context.Context) (*snapshot, error) {
 		s.deployments, err = r.runningApps(ctx)
 		return err
 	})
+	group.Go(func() (err error) {
+		s.migrations, err = r.migrationJobs(ctx)
+		if apierrors.IsForbidden(err) { // Only a project with migrations needs that permission.
+			return nil
+		}
+		return err
+	})
 	group.Go(func() error {
 		pods, err := r.Cluster.Clientset.CoreV1().Pods(r.Namespace).List(ctx, metav1.ListOptions{LabelSelector: projectchart.AppSelector(r.Name)})
 		if err != nil {
@@ -108,6 +127,14 @@ func (r *Release) Status(ctx context.Context) (Status, error) {
 		return Status{}, err
 	}
 	status := Status{Apps: s.apps(ctx)}
+	for _, job := range s.migrations {
+		switch {
+		case hasFailed(job):
+			status.Migrations = append(status.Migrations, MigrationStatus{AppID: job.Name, State: "failed"})
+		case !hasEnded(job):
+			status.Migrations = append(status.Migrations, MigrationStatus{AppID: job.Name, State: "running"})
+		}
+	}
 	for _, one := range slices.Backward(s.history) {
 		status.Releases = append(status.Releases, s.lock.describeRevision(one))
 	}
