@@ -76,12 +76,16 @@ func (r *resources) hideSecretsOfResources(app runfile.App, config *resource.Con
 
 // hideSecretsIn leaves a store alone for which the user has written a scope.
 func (r *resources) hideSecretsIn(store string, secrets *resource.Secrets) {
-	var names []string
+	var names, mayBeWanted []string
 	for _, u := range r.used {
 		pairs, from := references(u.Resource)
 		for _, pair := range pairs {
-			if isSecret(pair) && cmp.Or(from, kubernetesSecrets) == store {
-				names = append(names, pair.SecretKeyRef.Name)
+			if !isSecret(pair) || cmp.Or(from, kubernetesSecrets) != store {
+				continue
+			}
+			names = append(names, pair.SecretKeyRef.Name)
+			if !isEncryptionKey(pair) {
+				mayBeWanted = append(mayBeWanted, pair.SecretKeyRef.Name)
 			}
 		}
 	}
@@ -90,10 +94,13 @@ func (r *resources) hideSecretsIn(store string, secrets *resource.Secrets) {
 		return
 	}
 	slices.Sort(names)
-	names = slices.Compact(names)
-	deny(secrets, store, names...)
+	deny(secrets, store, slices.Compact(names)...)
+	if len(mayBeWanted) == 0 {
+		return
+	}
+	slices.Sort(mayBeWanted)
 	r.warn("The deployed apps cannot read these secrets of the store %s, which resources use: %s. To decide that yourself, give the store a scope under secrets in the Configuration",
-		store, strings.Join(names, ", "))
+		store, strings.Join(slices.Compact(mayBeWanted), ", "))
 }
 
 func deny(secrets *resource.Secrets, store string, names ...string) {

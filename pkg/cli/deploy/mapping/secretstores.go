@@ -69,13 +69,18 @@ func (s *SecretStore) noteReferences(one resource.Resource, apps []string) {
 		}
 		secret := pair.SecretKeyRef.Name
 		s.referrers[secret] = append(s.referrers[secret], apps...)
-		if strings.Contains(strings.ToLower(pair.Name), "encryptionkey") {
+		if isEncryptionKey(pair) {
 			s.encrypting = append(s.encrypting, secret)
 		}
 		if isComponent && !c.Spec.IgnoreErrors && !s.isMultiValued {
 			s.required = append(s.required, secret)
 		}
 	}
+}
+
+// isEncryptionKey reports whether a setting has the primary, the secondary or the old keys of a state store.
+func isEncryptionKey(pair resource.NameValuePair) bool {
+	return strings.Contains(strings.ToLower(pair.Name), "encryptionkey")
 }
 
 // resourcesIn returns the resources of the kinds that can refer to a secret, or restrict one.

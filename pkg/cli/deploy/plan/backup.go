@@ -71,12 +71,24 @@ func (p *planner) planBackups() {
 	all, _ := p.SecretNames(p.Values) // planSecrets reports a damaged file.
 	for _, s := range all {
 		if s.IsSet {
-			backup.Secrets = append(backup.Secrets, projectchart.SecretKey{Key: s.Key, Store: s.Store, AppID: s.AppID})
+			backup.Secrets = append(backup.Secrets, projectchart.SecretKey{Key: s.Key, Store: s.Store, AppID: s.AppID, Fingerprint: p.fingerprintOf(s)})
 		}
 	}
 	if p.Cluster.LastValues.Backup.Restoring && !backup.Restoring && p.Restore == nil {
 		p.leave("a restore has not finished, so the apps would start with a part of their data", `Run "dapr restore" again`)
 	}
+}
+
+// fingerprintOf returns projectchart.SecretKey.Fingerprint.
+func (p *planner) fingerprintOf(s SecretName) string {
+	const digits = 16
+	for _, store := range mapping.SecretStores(p.Values) {
+		if store.Name == s.Store && store.Encrypts(s.Key) {
+			values, _ := store.Read(p.secretData(projectchart.FilesSecret(p.Project.Name))[store.File()]) // It has been read for s.
+			return checksum(values[s.Key])[:digits]
+		}
+	}
+	return ""
 }
 
 // howToRestore begins the advice for a store that moves from a bundled server to the user's own. It is "" for any other.

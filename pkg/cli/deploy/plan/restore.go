@@ -250,7 +250,7 @@ func (p *planner) keepsBackups() bool {
 	})
 }
 
-// checkRestoreCanRun also refuses to start apps without a secret that they had. Their activities would fail, and with them
+// checkRestoreCanRun also refuses to start apps without a secret that they had, or with another encryption key. Their activities would fail, and with them
 // the workflows that the restore has brought back.
 func (p *planner) checkRestoreCanRun() {
 	if p.Cluster.HasOldControlPlane && p.Values.RuntimeImage == "" {
@@ -268,8 +268,12 @@ func (p *planner) checkRestoreCanRun() {
 		if p.Values.Environment != "" {
 			fix = "set it with " + p.setCommand(s.Key, s.Store, s.AppID)
 		}
-		if !slices.Contains(p.Values.Backup.Secrets, s) {
+		i := slices.IndexFunc(p.Values.Backup.Secrets, func(other projectchart.SecretKey) bool { return other.String() == s.String() })
+		switch {
+		case i < 0:
 			p.refuse("the saved release had the secret %s, which the cluster lacks: %s, or add --allow-missing", s, fix)
+		case s.Fingerprint != "" && s.Fingerprint != p.Values.Backup.Secrets[i].Fingerprint:
+			p.refuse("the backup is encrypted with the secret %s, which has another value here, so the apps could not read their data: find the former value, and %s", s, fix)
 		}
 	}
 }

@@ -125,6 +125,22 @@ func TestARestoreNamesWhatItLacks(t *testing.T) {
 	assert.ErrorContains(t, err, `a backup of the project "shop"`)
 }
 
+func TestARestoreNeedsTheEncryptionKeyOfItsBackup(t *testing.T) {
+	encrypted := `{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: statestore}, auth: {secretStore: secrets}, spec: {type: state.sqlite,
+  version: v1, metadata: [{name: connectionString, value: state.db}, {name: primaryEncryptionKey, secretKeyRef: {name: stripe}}]}}`
+	other := plan.Secret{Data: map[string][]byte{"secrets.json": []byte(`{"stripe": "another"}`)}}
+
+	rotated := restoring(t, version{}.backup(t))
+	rotated.Cluster.Secrets["shop-files"] = other
+	mustPlan(t, rotated)
+
+	facts := restoring(t, version{files: files{store: encrypted}}.backup(t))
+	assert.NotContains(t, strings.Join(mustPlan(t, facts).Warnings, "\n"), "stripe")
+	facts.Cluster.Secrets["shop-files"] = other
+	_, err := plan.Of(t.Context(), facts)
+	assert.ErrorContains(t, err, "the backup is encrypted with the secret stripe in secrets, which has another value here")
+}
+
 func TestARestoreMovesToTheUsersOwnServers(t *testing.T) {
 	target := mustPlan(t, restoring(t, version{}.backup(t), "postgres.connectionSecret=managed", "redis.host=cache:6379")).Target
 	require.Len(t, target.Tables, 1)

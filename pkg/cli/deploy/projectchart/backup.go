@@ -28,6 +28,8 @@ type SecretKey struct {
 	Key   string `json:"key"`
 	Store string `json:"store,omitempty"`
 	AppID string `json:"appId,omitempty"`
+	// Fingerprint identifies the value of an encryption key, which is too long to guess. It is "" for other secrets.
+	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
 // String names the secret in a message.
