@@ -17,6 +17,22 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
+func TestAWatchedAppCompletesWhenItFirstSucceeds(t *testing.T) {
+	root := t.TempDir()
+	migrate, shop := testOptions(root, "migrate", "exit", "0"), testOptions(root, "shop", "say", "open", "wait")
+	migrate.Watch = []string{t.TempDir()}
+	shop.DependsOn = map[string]Stage{"migrate": Completed}
+	screen, signals, done := &iostreams.Buffer{}, make(chan os.Signal, 1), make(chan error, 1)
+	go func() {
+		file := RunFile{Path: "/dapr.yaml", Apps: []RunOptions{migrate, shop}}
+		_, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
+		done <- err
+	}()
+	eventually.True(t, func() bool { return strings.Contains(screen.String(), "== open") }, "the shop starts:\n%s", screen)
+	signals <- os.Interrupt
+	require.NoError(t, <-done)
+}
+
 func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 	root := t.TempDir()
 	shop, crasher, late := testOptions(root, "shop", "say", "open", "wait"), testOptions(root, "crasher", "exit", "7"), testOptions(root, "late", "wait")

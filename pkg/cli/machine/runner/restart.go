@@ -79,6 +79,9 @@ func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan 
 		}
 		r.app.Drain() // its last lines come before the message
 		r.noteExit(code, when)
+		if code == 0 && r.onSuccess != nil {
+			r.onSuccess()
+		}
 		select {
 		case <-over:
 			return true

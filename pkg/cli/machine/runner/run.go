@@ -150,6 +150,8 @@ type run struct {
 	onUp func()
 	// onExit, which may be nil, is called when the app or the sidecar may have exited without a stop request.
 	onExit func()
+	// onSuccess, which may be nil, is called when the app has exited with code 0, and the run stays to start it again.
+	onSuccess func()
 	// wasUp reports whether the app could be called at least once.
 	wasUp atomic.Bool
 }

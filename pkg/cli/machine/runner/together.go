@@ -77,6 +77,8 @@ type member struct {
 	run *run
 	// up is closed when the app can be called.
 	started, up, ended chan struct{}
+	// succeeded is closed when the app has exited with code 0, although its watch or its restart policy keeps it from ending.
+	succeeded chan struct{}
 	// result and stopped are valid after ended is closed. stopped means that "dapr stop" has stopped the app.
 	result  result
 	stopped bool
@@ -93,6 +95,7 @@ type member struct {
 func newMember(ctx context.Context, o RunOptions, p ports) *member {
 	m := &member{options: o, ports: p, created: time.Now(), past: past{delays: newDelays()}}
 	m.turn, m.started, m.up, m.ended = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
+	m.succeeded = make(chan struct{})
 	m.stopCtx, m.stop = context.WithCancelCause(ctx)
 	return m
 }
@@ -262,6 +265,7 @@ func (t *together) live(m *member, i int, finish func()) {
 	r.history = m.history
 	r.again = m.again
 	r.onUp = func() { t.noteUp(m, r) }
+	r.onSuccess = sync.OnceFunc(func() { close(m.succeeded) })
 	t.connect(r)
 	m.run = r
 	if m.cause != "" { // "dapr logs" shows only the last start
@@ -377,7 +381,7 @@ func (t *together) await(m *member) error {
 
 // reaches waits until the app has reached a stage, and reports whether it has.
 func (m *member) reaches(ctx context.Context, stage Stage) bool {
-	reached := map[Stage]chan struct{}{Started: m.started, Healthy: m.up, Completed: m.ended}[stage]
+	reached := map[Stage]chan struct{}{Started: m.started, Healthy: m.up, Completed: m.succeeded}[stage]
 	select {
 	case <-reached:
 	case <-m.ended:
@@ -386,7 +390,7 @@ func (m *member) reaches(ctx context.Context, stage Stage) bool {
 	}
 	switch stage {
 	case Completed:
-		return !m.failed()
+		return goroutine.IsClosed(m.succeeded) || !m.failed()
 	case Healthy:
 		if goroutine.IsClosed(m.ended) {
 			return false
