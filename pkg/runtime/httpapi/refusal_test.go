@@ -195,6 +195,6 @@ func TestARefusalThatAnotherSymptomExplainsIsListedOnce(t *testing.T) {
 		s, symptoms, list := watchRefusals(t, slog.New(slog.DiscardHandler))
 		symptoms.Broken(symptom.Subject{Kind: symptom.Rejected, Name: "docs", Reason: "write"}, "", errors.New("raise maxSize"))
 		keepSending(s, refusedRequest{path: "/files/docs/large"})
-		assert.Equal(t, []string{"write docs"}, list())
+		assert.Equal(t, []string{"write docs (rejected)"}, list())
 	})
 }

@@ -406,6 +406,17 @@ func (s *sidecar) GetActorKey(ctx context.Context, actorType, id, key string) (s
 	return items[0], err
 }
 
+func (s *sidecar) GetKeyOfActors(ctx context.Context, actorType string, ids []string, key string) (items []state.Item, _ error) {
+	for _, id := range ids {
+		item, err := s.GetActorKey(ctx, actorType, id, key)
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, item)
+	}
+	return items, nil
+}
+
 func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) ([]state.Item, error) {
 	s.env.slow.Load().call()
 	time.Sleep(time.Duration(s.env.roundTrip.Load()))
