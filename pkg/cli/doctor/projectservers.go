@@ -162,7 +162,8 @@ func serverFault(p project, pod string, server symptom.Server) (_ Finding, isFau
 			WithFix("start the server, or repair the network or the login"), true
 	case server.MissingTable != "" && server.Product == "redis":
 		return problem("%s has been emptied: it has lost the topic %s", name, server.MissingTable).
-			WithEffect("the events that were waiting are gone").WithFix(`restore a backup with "dapr restore", or restart the apps to accept the loss`), true
+			WithEffect("the events that were waiting are gone").
+			WithFix("publish them again if you can, and restart the apps. Do not restore a backup for this alone, because that also sets all state back"), true
 	case server.MissingTable != "":
 		return problem("%s is empty: its table %s has vanished", name, server.MissingTable).
 			WithEffect("the component's data is gone, and its calls fail").WithFix(`restore a backup with "dapr restore", or restart the apps to begin with an empty table`), true

@@ -114,7 +114,8 @@ data:
           severity: critical
       - alert: DaprProjectBrokerEmpty
         annotations:
-          description: Restore a backup, or restart the apps to accept the loss.
+          description: Publish them again if you can, and restart the apps. A restore
+            would also set all state back.
           summary: Redis has lost a topic of the component {{ $labels.component }} of
             shop, with its waiting events.
         expr: max by (namespace, component) (dapr_component_server_table_missing{namespace="shop",server="redis"})

@@ -30,7 +30,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Redis has lost a topic of the component {{ $labels.component }} of PROJECT, with its waiting events.
-          description: Restore a backup, or restart the apps to accept the loss.
+          description: Publish them again if you can, and restart the apps. A restore would also set all state back.
       - alert: DaprProjectBrokerFillingUp
         expr: max by (namespace) (dapr_component_server_memory_used_ratio{namespace="NAMESPACE",server="redis"}) > 0.85
         for: 5m
