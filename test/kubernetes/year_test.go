@@ -327,6 +327,7 @@ func (s *yearStory) outage(t *testing.T, _ cluster) {
 	s.kubectl(t, "scale", "statefulset", "store-postgres", "-n", productionSpace, "--replicas=0")
 	awaitAll(6*time.Minute, firing, "alertname", "DaprProjectDatabaseDown")
 	require.Regexp(t, `(?i)postgres|database`, s.daprFails(t, "doctor", "-e", "production"))
+	require.Contains(t, s.dapr(t, "backup", "-e", "production", "--list"), "-manual.backup")
 }
 
 func (s *yearStory) restore(t *testing.T, _ cluster) {

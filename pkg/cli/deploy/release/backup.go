@@ -149,9 +149,9 @@ func (d *Deployment) replaceUnusedBackupClaim(ctx context.Context) error {
 // Shelf is a pod that has the backups which the cluster keeps.
 type Shelf struct{ pod *backupPod }
 
-// OpenShelf calls use while that pod runs.
+// OpenShelf calls use while that pod runs. It needs no server, because a broken one may be the reason to ask for a backup.
 func (r *Release) OpenShelf(ctx context.Context, use func(Shelf) error) error {
-	return r.withBackupPod(ctx, func(pod *backupPod) error { return use(Shelf{pod}) })
+	return r.withBackupPod(ctx, withoutServers, func(pod *backupPod) error { return use(Shelf{pod}) })
 }
 
 // List returns the backups, with the newest first.

@@ -144,13 +144,20 @@ type backupPod struct {
 	pod *corev1.Pod
 }
 
-// withBackupPod calls use while such a pod runs. After a kill, the pod ends by itself.
-func (r *Release) withBackupPod(ctx context.Context, use func(*backupPod) error) error {
+// withoutServers removes the init containers that wait for the bundled PostgreSQL.
+func withoutServers(job *batchv1.Job) {
+	pod := &job.Spec.Template.Spec
+	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name != backupapi.Install })
+}
+
+// withBackupPod calls use while such a pod runs. After a kill, the pod ends by itself. adapt may change its Job.
+func (r *Release) withBackupPod(ctx context.Context, adapt func(*batchv1.Job), use func(*backupPod) error) error {
 	cron, err := r.backupTemplate(ctx)
 	if err != nil {
 		return err
 	}
 	job := backupJob(cron, backupapi.Wait)
+	adapt(job)
 	job.Spec.TTLSecondsAfterFinished = new(int32(keepEndedSeconds))
 	if job, err = r.startBackupJob(ctx, job); err != nil {
 		return err

@@ -47,9 +47,9 @@ func withoutRelease(job *batchv1.Job) *batchv1.Job {
 	const work = "work"
 	job.Spec.TTLSecondsAfterFinished = new(int32(keepEndedSeconds))
 	delete(job.Spec.Template.Labels, stateapi.PodLabel)
+	withoutServers(job)
 	pod := &job.Spec.Template.Spec
 	pod.ServiceAccountName = ""
-	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name != backupapi.Install })
 	pod.Containers = slices.DeleteFunc(pod.Containers, func(c corev1.Container) bool { return c.Name != projectchart.BackupContainer })
 	pod.Volumes = slices.DeleteFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name != work })
 	program := &pod.Containers[0]

@@ -155,7 +155,8 @@ func (r Restoration) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.withBackupPod(ctx, func(pod *backupPod) error {
+	asItIs := func(*batchv1.Job) {}
+	return r.withBackupPod(ctx, asItIs, func(pod *backupPod) error {
 		steps := &stepWriter{ui: r.UI}
 		if err := pod.run(ctx, r.Content, steps, backupapi.Restore, string(target)); err != nil {
 			return err
