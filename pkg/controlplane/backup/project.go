@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -132,6 +133,15 @@ func (p *Project) Restore(ctx context.Context, f *backupapi.File, target backupa
 		}
 		if err := f.Read(d.part, func(dump io.Reader) error { return d.restore(ctx, dump, script, target.SharesPostgres) }); err != nil {
 			return fmt.Errorf("restore %s: %w", d.title, err)
+		}
+	}
+	for _, d := range p.Databases {
+		if !slices.Contains(target.Empties, d.AppID) {
+			continue
+		}
+		p.Report("Emptying the database of %s, which is newer than the backup", d.AppID)
+		if err := runSQL(ctx, d.Connection, dropAll); err != nil {
+			return fmt.Errorf("empty the database of %s: %w", d.AppID, err)
 		}
 	}
 	if f.Has(backupapi.RedisPart) {

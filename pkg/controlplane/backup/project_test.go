@@ -375,6 +375,22 @@ func TestAFailedRestoreLeavesADatabaseAsItWas(t *testing.T) {
 	require.Len(t, c.jobs(), 2)
 }
 
+func TestADatabaseThatIsNewerThanTheBackupIsEmptied(t *testing.T) {
+	c := newCluster(t, "shop")
+	databases := c.Databases
+	c.Databases = nil
+	f := c.save()
+	c.Databases = databases
+	c.exec(c.sales, "CREATE TABLE sales (id text)")
+	const tables = "SELECT tablename::text FROM pg_tables WHERE schemaname = 'public'"
+
+	require.NoError(t, c.Restore(t.Context(), f, backupapi.Target{}))
+	assert.Equal(t, []string{"sales"}, c.texts(c.sales, tables), "the saved release may have had it on another server")
+	require.NoError(t, c.Restore(t.Context(), f, backupapi.Target{Empties: []string{"orders"}}))
+	assert.Empty(t, c.texts(c.sales, tables))
+	c.exec(c.sales, "CREATE TABLE sales (id text)")
+}
+
 func TestLoginsAreTriedWithTheRightsOfARestore(t *testing.T) {
 	c := newCluster(t, "shop")
 	own := backupapi.Target{SharesPostgres: true, SharesRedis: true}

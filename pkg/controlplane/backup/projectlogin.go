@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
@@ -38,6 +37,5 @@ func (p *Project) TryLogins(ctx context.Context, target backupapi.Target) error 
 
 // tryLogin also creates a table, and takes that back. Since PostgreSQL 15, only a database's owner may do so by default.
 func (d *postgresDatabase) tryLogin(ctx context.Context) error {
-	const statements = "BEGIN; CREATE TABLE public.dapr_login_check (); ROLLBACK"
-	return runProgram(ctx, nil, io.Discard, "psql", "--no-psqlrc", "--no-password", "--command="+statements, "--dbname="+d.connection)
+	return runSQL(ctx, d.connection, "BEGIN; CREATE TABLE public.dapr_login_check (); ROLLBACK")
 }

@@ -20,6 +20,8 @@ const (
 	lockTimeout = "60s"
 	// indexTables are those of the index of workflow instances, which a sidecar builds again.
 	indexTables = "_workflows_v1"
+	// dropAll empties a database of the bundled server.
+	dropAll = "DROP OWNED BY CURRENT_USER CASCADE"
 )
 
 // postgresDatabase is one database of a project. The programs of PostgreSQL must be in the PATH.
@@ -96,7 +98,7 @@ func (d *postgresDatabase) restore(ctx context.Context, dump io.Reader, editor *
 	begin := "BEGIN;\nSET client_min_messages = error;\n"
 	switch {
 	case !isShared:
-		begin += "DROP OWNED BY CURRENT_USER CASCADE;\n"
+		begin += dropAll + ";\n"
 	case d.part != backupapi.PostgresPart: // The editor drops the tables of components, whose names change.
 		args = append(args, "--clean", "--if-exists")
 	}
@@ -127,6 +129,10 @@ func (d *postgresDatabase) restore(ctx context.Context, dump io.Reader, editor *
 		return loadErr
 	}
 	return errors.Join(editErr, loadErr)
+}
+
+func runSQL(ctx context.Context, connection, statements string) error {
+	return runProgram(ctx, nil, io.Discard, "psql", "--no-psqlrc", "--no-password", "--command="+statements, "--dbname="+connection)
 }
 
 // runProgram returns an error with what the program has complained about, and without its arguments, which have a password.

@@ -202,6 +202,7 @@ func (p *planner) chooseValues() (err error) {
 		p.checkEnvironment()
 		p.checkForgottenValues()
 		p.planProvenance()
+		p.reachNewerDatabases()
 		p.planSecrets()
 		p.planLosses()
 		p.keepClaimTemplates()

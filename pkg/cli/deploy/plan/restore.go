@@ -75,6 +75,16 @@ func (b *Backup) hasComponent(name string) bool {
 	return slices.ContainsFunc(componentsIn(b.Values.Resources), func(c *resource.Component) bool { return c.Name() == name })
 }
 
+// reachNewerDatabases keeps the databases of the last revision while a backup is loaded, so that the restore can empty those
+// that the saved release lacks. Otherwise they would return later, with rows that belong to state which is gone.
+func (p *planner) reachNewerDatabases() {
+	isLoading := p.Restore != nil && p.Restore.IsLoading
+	if isLoading && p.Values.Postgres.IsBundled() && p.Last.OwnPostgres == "" {
+		all := slices.Concat(p.Values.Postgres.Databases, p.Last.Databases)
+		p.Values.Postgres.Databases = slices.Compact(slices.Sorted(slices.Values(all)))
+	}
+}
+
 // planRestore decides where the data of the backup goes, and refuses a revision that has no place for a part of it.
 func (p *planner) planRestore(ctx context.Context) {
 	if p.Restore == nil {
@@ -103,6 +113,11 @@ func (p *planner) planRestore(ctx context.Context) {
 	move(backupapi.PostgresPart, p.Restore.Values.Postgres.Server, p.Values.Postgres.Server, p.moveTables)
 	move(backupapi.RedisPart, p.Restore.Values.Redis.Server, p.Values.Redis.Server, p.moveKeys)
 	p.checkSavedApps()
+	for _, database := range p.Values.Postgres.Databases {
+		if !p.Target.SharesPostgres && !slices.Contains(p.Restore.Values.Postgres.Databases, database) {
+			p.Target.Empties = append(p.Target.Empties, string(database))
+		}
+	}
 	for _, c := range p.Restore.unsaved() {
 		if mapping.CategoryOf(c) == "state" {
 			p.Target.KeepsJobs = union(p.Target.KeepsJobs, p.appsOf(c))

@@ -125,6 +125,17 @@ func TestARestoreNamesWhatItLacks(t *testing.T) {
 	assert.ErrorContains(t, err, `a backup of the project "shop"`)
 }
 
+func TestARestoreEmptiesADatabaseThatIsNewerThanItsBackup(t *testing.T) {
+	facts := restoring(t, version{}.backup(t))
+	facts.Last.Databases = []projectchart.Database{"billing"}
+	loading := mustPlan(t, facts)
+	assert.Equal(t, []string{"billing"}, loading.Target.Empties)
+	assert.Contains(t, loading.Manifest, "BACKUP_DATABASE_0")
+
+	facts.Restore.IsLoading = false
+	assert.Empty(t, mustPlan(t, facts).Values.Postgres.Databases)
+}
+
 func TestARestoreNeedsTheEncryptionKeyOfItsBackup(t *testing.T) {
 	encrypted := `{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: statestore}, auth: {secretStore: secrets}, spec: {type: state.sqlite,
   version: v1, metadata: [{name: connectionString, value: state.db}, {name: primaryEncryptionKey, secretKeyRef: {name: stripe}}]}}`
