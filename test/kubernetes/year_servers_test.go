@@ -3,9 +3,13 @@
 package kubernetes
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // wrongServers gives each bundled server an image that does not exist. Kubernetes never replaces such a pod by itself.
@@ -16,6 +20,20 @@ func (s *yearStory) wrongServers(t *testing.T, _ cluster) {
 		require.Contains(t, s.daprFails(t, "deploy", "-e", "production", "--yes", "--skip-check", "--set", image), want)
 		require.Subset(t, s.report(t, "production").Sales, sales)
 	}
+}
+
+func (s *yearStory) damagedDatabase(t *testing.T, _ cluster) {
+	sales := s.report(t, "production").Sales
+	s.dapr(t, "backup", "-e", "production")
+	s.kubectl(t, "exec", "-n", productionSpace, "store-postgres-0", "--", "sh", "-c", `echo damaged >"$PGDATA/PG_VERSION"`)
+	s.kubectl(t, "delete", "pod", "-n", productionSpace, "store-postgres-0")
+	eventually.Within(t, 2*time.Minute, func() bool {
+		return strings.Contains(s.kubectl(t, "get", "pods", "-n", productionSpace, "-l", "app.kubernetes.io/name=postgres"), "CrashLoopBackOff")
+	}, "the server keeps crashing")
+
+	require.Contains(t, s.dapr(t, "restore", "-e", "production", "--backup", "latest", "--yes"), "Deleting the volume of postgres")
+	require.ElementsMatch(t, sales, s.report(t, "production").Sales)
+	s.dapr(t, "doctor", "-e", "production")
 }
 
 // setLogin stores the URL of a database on the server of startManagedServers.

@@ -69,6 +69,7 @@ func TestYear(t *testing.T) {
 		{name: "the namespace is deleted, and one command restores it", do: s.restore},
 		{name: "each saved order is charged once, and has its row", do: s.count},
 		{name: "a server with a wrong image is taken back", do: s.wrongServers},
+		{name: "a kept backup replaces a database with damaged files", do: s.damagedDatabase},
 		{name: "the project moves to managed servers, despite a wrong login and a kill", do: s.moveToManagedServers},
 	})
 }

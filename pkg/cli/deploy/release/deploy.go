@@ -233,10 +233,7 @@ func (d *Deployment) makeWay(ctx context.Context, l *lock) error {
 		}
 	}
 	for _, server := range d.plan.Recreate {
-		if err := d.deleteAll(ctx, "apps/v1", "StatefulSet", []string{plan.ServerName(d.Name, server)}); err != nil {
-			return err
-		}
-		if err := d.deleteAll(ctx, "v1", "PersistentVolumeClaim", []string{plan.ClaimName(d.Name, server)}); err != nil {
+		if err := d.deleteServer(ctx, server); err != nil {
 			return err
 		}
 	}

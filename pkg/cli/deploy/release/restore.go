@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
@@ -57,7 +58,11 @@ func (r Restoration) Run(ctx context.Context) error {
 	if _, err := d.preflight(ctx); err != nil {
 		return err
 	}
-	if err := d.confirm("%s", r.question()); err != nil {
+	crashing, err := r.crashingServers(ctx)
+	if err != nil {
+		return err
+	}
+	if err := d.confirm("%s", r.question(crashing)); err != nil {
 		return err
 	}
 	if r.Agreed != nil {
@@ -72,8 +77,13 @@ func (r Restoration) Run(ctx context.Context) error {
 		if err := r.addSavedSecrets(ctx); err != nil {
 			return err
 		}
+		for _, server := range crashing {
+			if err := r.step("Deleting the volume of "+server, func() error { return r.deleteServer(ctx, server) }); err != nil {
+				return err
+			}
+		}
 		if err := r.revise(ctx, l); err != nil {
-			return fmt.Errorf("no data was changed: %w", err)
+			return fmt.Errorf("nothing was restored: %w", err)
 		}
 		if err := r.load(ctx); err != nil {
 			return fmt.Errorf("the restore is incomplete, so the apps stay stopped until you run it again: %w", err)
@@ -99,12 +109,35 @@ func (r Restoration) revise(ctx context.Context, l *lock) error {
 	return err
 }
 
-func (r Restoration) question() string {
+// crashingServers returns the bundled servers that the backup is to fill, and that keep crashing, as on damaged files.
+func (r Restoration) crashingServers(ctx context.Context) (servers []string, _ error) {
+	pods, err := r.Cluster.Clientset.CoreV1().Pods(r.Namespace).List(ctx, metav1.ListOptions{LabelSelector: projectchart.ServerSelector(r.Name)})
+	if err != nil {
+		return nil, fmt.Errorf("list the pods of the servers: %w", err)
+	}
+	isFilled := map[string]bool{
+		"postgres": r.Backup.Has(backupapi.PostgresPart) && r.plan.Values.Postgres.IsBundled(),
+		"redis":    r.Backup.Has(backupapi.RedisPart) && r.plan.Values.Redis.IsBundled(),
+	}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		server := pod.Labels["app.kubernetes.io/name"]
+		if isFilled[server] && slices.ContainsFunc(kubernetes.Exits(pod), func(e kubernetes.Exit) bool { return e.Loops }) {
+			servers = append(servers, server)
+		}
+	}
+	return servers, nil
+}
+
+func (r Restoration) question(crashing []string) string {
 	from := fmt.Sprintf("the backup of %s", r.Backup.Created.Local().Format("2006-01-02 15:04"))
 	if r.Backup.Namespace != r.Namespace {
 		from += " from the namespace " + r.Backup.Namespace + ", whose unfinished work then runs here too"
 	}
 	question := fmt.Sprintf("Stop the apps in the namespace %s, and replace their release and all their data with %s? What they have stored is lost.", r.Namespace, from)
+	for _, server := range crashing {
+		question += " The server " + server + " keeps crashing, so its volume is deleted first."
+	}
 	if r.lacksControlPlane {
 		question = `The cluster has no control plane, so the restore installs it, as "dapr init -k" does. ` + question
 	}

@@ -79,6 +79,14 @@ func (d *Deployment) updatePostgres(ctx context.Context, pod *corev1.PodTemplate
 	return d.waitForPods(ctx, selector)
 }
 
+// deleteServer deletes a bundled server with its volume. The next revision creates both again.
+func (r *Release) deleteServer(ctx context.Context, server string) error {
+	if err := r.deleteAll(ctx, "apps/v1", "StatefulSet", []string{plan.ServerName(r.Name, server)}); err != nil {
+		return err
+	}
+	return r.deleteAll(ctx, "v1", "PersistentVolumeClaim", []string{plan.ClaimName(r.Name, server)})
+}
+
 // isPostgresDown reports whether the release has a bundled PostgreSQL that is known not to be ready.
 func (r *Release) isPostgresDown(ctx context.Context) bool {
 	workloads, _ := r.Cluster.Workloads(ctx, r.Namespace, projectchart.PostgresSelector(r.Name)) // The backup reports the error.
