@@ -196,7 +196,7 @@ func TestEachKindOfWorkNeedsAttentionWhenItFails(t *testing.T) {
 			post shop bindings/mail '{"operation": "get"}'
 		done`)
 	c.awaitEntries(
-		`Jobs of payment are failing.*the job report`, `Events from tick to payment are failing`,
+		`Jobs of payment are failing.*the job report`, `payment has dropped \d+ events? from tick`,
 		`Reminders or timers of the actor type Ledger are failing in payment.*close of the actor ann`, `Calls from shop to the actor type Ledger are failing.*the method post`,
 		`Calls from shop to statestor are failing.*did you mean statestore`, `Calls from shop to mail are failing.*refused`,
 		`Order of spec.workflow.workflowConcurrencyLimits has no effect`, `the job nightly has no effect.*did you mean order`,
@@ -299,7 +299,7 @@ func (c *checkout) doctor() []entry {
 	out, _ := c.command("dapr doctor --no-wait -o json").Output() // another check may have found the mistake too
 	var report struct{ Findings []entry }
 	require.NoError(c.t, json.Unmarshal(out, &report), "%s", out)
-	return slices.DeleteFunc(report.Findings, func(e entry) bool { return e.Check != "attention" || e.Level != "warning" })
+	return slices.DeleteFunc(report.Findings, func(e entry) bool { return e.Check != "attention" || !slices.Contains([]string{"warning", "error"}, e.Level) })
 }
 
 // mcp returns the response of the tool "attention".

@@ -63,7 +63,7 @@ func (s *yearStory) moveToManagedServers(t *testing.T, _ cluster) {
 	s.killAt(t, "Restoring the state stores", restore...)
 	require.Empty(t, s.ofApps(t, productionSpace, "", podName), "no app starts with half of its data")
 	s.dapr(t, restore...)
-	require.NotContains(t, s.kubectl(t, "get", "statefulsets", "-n", productionSpace), "store-")
+	require.NotContains(t, s.kubectl(t, "get", "statefulsets", "-n", productionSpace, "-o", "name"), "store-")
 
 	require.ElementsMatch(t, sales, s.report(t, "production").Sales)
 	s.invoke(t, "orders", "-m", "orders/piano-2/approve")
