@@ -105,7 +105,7 @@ func run(ctx context.Context, p *service.Process, dir string, idle, placementTim
 	}
 	now := localservice.Service{
 		PID: os.Getpid(), API: p.Address.String(), Secret: rand.Text(), Broker: b.address(), BrokerKey: string(seed), Authority: last.Authority,
-		Hosts: []string{localservice.Placement, localservice.Scheduler}, DeletesTopics: true,
+		Hosts: []string{localservice.Placement, localservice.Scheduler},
 	}
 
 	ctx, stop := context.WithCancel(ctx)

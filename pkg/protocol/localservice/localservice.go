@@ -35,11 +35,8 @@ type Service struct {
 	// Authority is the host:port of the certificate authority. It is empty until somebody has
 	// needed it.
 	Authority string `json:"authority,omitempty"`
-	// Hosts lists the gRPC services that Connect can reach. It is empty for a service of a version
-	// without actors and jobs.
+	// Hosts lists the gRPC services that Connect can reach.
 	Hosts []string `json:"hosts,omitempty"`
-	// DeletesTopics is false for a service of a version without the route DELETE /topics/PREFIX.
-	DeletesTopics bool `json:"deletesTopics,omitempty"`
 }
 
 // Status is the response of the service's API to "GET /status".

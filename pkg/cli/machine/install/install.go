@@ -23,6 +23,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/machine/local"
 	"github.com/hyperdapr/dapr/pkg/resource/defaults"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
@@ -165,6 +166,12 @@ func (in *installer) install(ctx context.Context, templates []string) error {
 		}
 		if err := in.render(name); err != nil {
 			return err
+		}
+	}
+	// The service outlives the apps, and apps that start again would keep the former build running for ever.
+	if slices.Contains(in.report.Replaced, l.ControlPlane()) {
+		if err := local.Stop(ctx, l); err != nil {
+			return fmt.Errorf("stop the local service of the former runtime: %w", err)
 		}
 	}
 	in.report.Version = manifest.Version

@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,33 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/protocol/localservice"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
-
-func TestOnlyAServiceWithoutTheSchedulerIsReplaced(t *testing.T) {
-	u := Use{Layout: layout.Layout{Root: t.TempDir()}, Program: "/none"}
-	dir := u.Layout.LocalService()
-	release, err := localservice.Claim(dir)
-	require.NoError(t, err)
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/stop" {
-			assert.NoError(t, release())
-		}
-	}))
-	defer server.Close()
-	env, stop, err := u.OfferHosting(t.Context())
-	require.NoError(t, err)
-	defer stop()
-	starter := strings.TrimPrefix(env[1], localservice.StarterEnv+"=")
-
-	s := localservice.Service{API: server.Listener.Addr().String(), Hosts: []string{localservice.Scheduler}}
-	require.NoError(t, s.Write(dir))
-	require.NoError(t, localservice.AskToStart(t.Context(), starter))
-	require.True(t, localservice.Running(dir))
-
-	s.Hosts = nil
-	require.NoError(t, s.Write(dir))
-	require.ErrorContains(t, localservice.AskToStart(t.Context(), starter), "/none is missing")
-	require.False(t, localservice.Running(dir))
-}
 
 // The service closes the port for traces when its last user leaves, and a sidecar sends spans until it exits.
 func TestARunThatIsBeingStoppedStillUsesTheService(t *testing.T) {

@@ -1,38 +1,13 @@
 package local
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/layout"
-	"github.com/hyperdapr/dapr/pkg/cli/machine/install"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
-
-func TestUsesBroker(t *testing.T) {
-	l, source := layout.Layout{Root: t.TempDir()}, install.Source{Payload: fstest.MapFS{}, Beside: t.TempDir()}
-	require.NoError(t, os.WriteFile(filepath.Join(source.Beside, layout.ExecutableName(layout.Daprd)), nil, 0o700))
-	_, err := install.Init(t.Context(), l, source, install.InitOptions{})
-	require.NoError(t, err)
-	all, err := resource.LoadFolders([]string{l.Components()}, resource.Filter{})
-	require.NoError(t, err)
-	components := resource.Select[*resource.Component](all)
-	require.Len(t, components, 5)
-	require.True(t, usesBroker(components))
-
-	others := components[:0]
-	for _, c := range components {
-		if c.Name() != "pubsub" {
-			others = append(others, c)
-		}
-	}
-	require.False(t, usesBroker(others))
-}
 
 func TestNeedsRedis(t *testing.T) {
 	for text, want := range map[string]int{

@@ -23,30 +23,18 @@ import (
 // startLocal returns the running local service, and starts it if necessary. The service runs
 // at least until ctx ends. wait returns when ctx or the service has ended.
 func startLocal(ctx context.Context, l layout.Layout, program string, env []string) (s localservice.Service, wait func(), err error) {
-	return startOrReplace(ctx, l, program, env, func(localservice.Service) bool { return false })
-}
-
-// startOrReplace is startLocal, but first ends a running service that is outdated.
-func startOrReplace(ctx context.Context, l layout.Layout, program string, env []string, outdated func(localservice.Service) bool) (s localservice.Service, wait func(), err error) {
 	dir := l.LocalService()
 	start, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return s, nil, adviseData(l, err)
 	}
-	// Several "dapr run" may start it at the same time.
-	release, err := filelock.AcquireContext(start, dir+".start.lock")
+	release, err := filelock.AcquireContext(start, startLock(l))
 	if err != nil {
 		return s, nil, adviseData(l, err)
 	}
 	defer func() { err = errors.Join(err, release()) }()
 
-	// The lock keeps the runs of the outdated version from starting theirs again.
-	if last, err := localservice.Read(dir); err == nil && last.API != "" && outdated(last) {
-		if err := Stop(start, l); err != nil {
-			return s, nil, fmt.Errorf("replace the local service of an earlier version: %w", err)
-		}
-	}
 	var ended <-chan struct{}
 	err = process.Poll(start, time.Now().Add(Timeout), func() (bool, error) {
 		if localservice.Running(dir) {
@@ -75,6 +63,9 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 	}
 	return s, wait, err
 }
+
+// startLock is held while the service starts or stops, because several "dapr run" may start it at the same time.
+func startLock(l layout.Layout) string { return l.LocalService() + ".start.lock" }
 
 // adviseData adds advice to an error about a read-only directory. A temporary one would lose events and jobs.
 func adviseData(l layout.Layout, err error) error {
@@ -157,12 +148,17 @@ func Status(ctx context.Context, l layout.Layout) (status localservice.Status, p
 	return status, s.PID, err
 }
 
-// Stop ends the local service if it runs. Its data is kept.
-func Stop(ctx context.Context, l layout.Layout) error {
+// Stop ends the local service if it runs. Its data is kept. Apps that still run start it again, as after a crash.
+func Stop(ctx context.Context, l layout.Layout) (err error) {
 	dir := l.LocalService()
 	if !localservice.Running(dir) {
 		return nil
 	}
+	release, err := filelock.AcquireContext(ctx, startLock(l))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, release()) }()
 	s, err := localservice.Read(dir)
 	if err != nil {
 		return err
@@ -175,6 +171,9 @@ func Stop(ctx context.Context, l layout.Layout) error {
 	})
 	if err == nil && running {
 		err = fmt.Errorf("the local service (pid %d) does not stop: end this process and try again", s.PID)
+	}
+	if !running { // it may have ended before it could respond
+		return nil
 	}
 	return errors.Join(err, asked)
 }

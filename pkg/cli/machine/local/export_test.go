@@ -1,0 +1,3 @@
+package local
+
+var UsesBroker = usesBroker
