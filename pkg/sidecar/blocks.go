@@ -81,6 +81,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	var delays delayed.Scheduler                           // a nil client would be no nil interface
 	var permits limiter.Scheduler
 	if s.scheduler != nil {
+		s.symptoms.AddSource(s.scheduler.Symptoms)
 		delays = s.scheduler
 		permits = s.scheduler
 	}

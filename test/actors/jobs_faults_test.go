@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // jobsHosted returns what the local service has started for the sidecars.
@@ -120,6 +122,22 @@ func TestJobCallsWaitForARestartOfTheService(t *testing.T) {
 		scheduleJob(s, "meanwhile", `{"dueTime":"1h","overwrite":true}`)
 	}
 	require.Equal(t, []string{"before", "meanwhile"}, jobNames(s, ""))
+}
+
+func TestALastingOutageOfTheSchedulerIsASymptom(t *testing.T) {
+	tier.Second(t, "waits until the outage has lasted")
+	t.Parallel()
+	m := rig.NewMachine(t)
+	s := m.Start("shop", rig.Given{})
+	shown := func() bool {
+		return strings.Contains(s.Call("GET", "/v1.0-alpha1/symptoms", "").Body, `"kind":"no-scheduler"`)
+	}
+	scheduleJob(s, "nightly", `{"dueTime":"1h"}`)
+	require.False(t, shown())
+	m.Service.Kill()
+	eventually.Within(t, time.Minute, shown, "the outage is a symptom")
+	m.StartService()
+	s.Await("the symptom ends", func() bool { return !shown() })
 }
 
 func TestASlowJobFinishesBeforeTheSidecarEnds(t *testing.T) {

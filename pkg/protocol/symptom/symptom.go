@@ -86,6 +86,8 @@ const (
 	Mailbox Kind = "mailbox"
 	// NoPlacement stands for the actors and workflows of a sidecar that gets no tables from placement, and has no Name.
 	NoPlacement Kind = "no-placement"
+	// NoScheduler stands for the jobs and reminders of a sidecar that has lost its scheduler, and has no Name.
+	NoScheduler Kind = "no-scheduler"
 	// Unconsumed is an event of workflows that no step has taken.
 	Unconsumed Kind = "unconsumed"
 	// Discovery is a request for the app's subscriptions, input bindings or actor types that the app redirects or does not

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/hyperdapr/dapr/pkg/protocol/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/protocol/symptom"
 	"github.com/hyperdapr/dapr/pkg/system/backoff"
 )
 
@@ -84,8 +85,8 @@ type Client struct {
 	startsUptime uptime
 	// overdue counts the requests of Outdated that are still pending after their deadline.
 	overdue atomic.Int32
-	// warned is set once the current outage has been logged.
-	warned atomic.Bool
+	// outage is the first failure since a connection last became ready.
+	outage atomic.Pointer[symptom.Symptom]
 	// onTrouble is the argument of OnTrouble, or nil.
 	onTrouble atomic.Pointer[func()]
 

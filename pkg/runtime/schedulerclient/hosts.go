@@ -158,7 +158,7 @@ func (c *Client) keep(ctx context.Context, h *host) {
 			h.conn.Connect()
 		case connectivity.Ready:
 			c.reached.CompareAndSwap(nil, new(time.Now()))
-			c.warned.Store(false)
+			c.outage.Store(nil)
 			c.o.Log.Info("connected to the scheduler (" + h.address + ")")
 			c.try()
 			goroutine.Wake(c.reconnected)
@@ -172,11 +172,9 @@ func (c *Client) keep(ctx context.Context, h *host) {
 	}
 }
 
-// failed logs the first error of an outage.
+// failed records an attempt to connect that has failed.
 func (c *Client) failed(err error) {
 	c.noteDisconnected()
-	if !c.warned.Swap(true) {
-		c.o.Log.Warn("jobs and reminders wait, because " + c.unavailable(err))
-	}
+	c.noteOutage(err)
 	c.try()
 }

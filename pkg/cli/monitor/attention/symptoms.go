@@ -159,6 +159,8 @@ func OfSymptom(app string, s symptom.Symptom) Item {
 		item.Title = "The actor type " + s.Name + " of " + app + " keeps " + quantity.Count(s.Count, "call") + " waiting for a turn"
 	case symptom.NoPlacement:
 		item.Icon, item.Title, item.Text = "actors", "Actors and workflows of "+app+" wait for placement", lastError(s)
+	case symptom.NoScheduler:
+		item.Icon, item.Title, item.Text = "clock", "Jobs and reminders of "+app+" wait for the scheduler", lastError(s)
 	case symptom.Logged:
 		item.Icon, item.Title = "logs", "The sidecar of "+app+" keeps logging an error"
 		item.Text = quantity.Count(s.Count, "time") + ": " + s.Name + after(", topic ", s.Topic) + ". " + lastError(s)
