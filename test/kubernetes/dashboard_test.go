@@ -91,7 +91,7 @@ func codingAgent(t *testing.T, c cluster) {
 	defer session.Close()
 	for _, call := range []struct{ tool, arguments, want string }{
 		{"apps", `{"app":"counters"}`, `"replica":"counters-`},
-		{"logs", `{"app":"counters"}`, `"from":"counters-`},
+		{"logs", `{"app":"counters"}`, `"pod":"counters-`},
 		{"state", `{"app":"counters","prefix":"note-"}`, "first note"},
 		{"jobs", `{"filter":"actor/counter"}`, "tick"},
 		{"workflows", `{"app":"counters"}`, `"id":"order-`},
