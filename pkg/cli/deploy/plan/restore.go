@@ -14,6 +14,7 @@ import (
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
@@ -31,8 +32,25 @@ type Restore struct {
 	KeptName string
 }
 
-// placeValues are those that say where the data is. A restore takes them from the environment as it is today.
-var placeValues = []string{"postgres", "redis", "backup"}
+// placeValues are those that say where the data is, and what the cluster offers. A restore takes them from the
+// environment as it is today.
+var placeValues = []string{"postgres", "redis", "backup", "ingress", "defaults.pod"}
+
+func isOfPlace(name string) bool {
+	return slices.ContainsFunc(placeValues, func(place string) bool { return strings.HasPrefix(name+".", place+".") })
+}
+
+// placesIn returns the part of some values that placeValues names.
+func placesIn(given helm.Values) helm.Values {
+	places := helm.Values{}
+	for _, place := range placeValues {
+		path := strings.Split(place, ".")
+		if value, exists := given.Lookup(path...); exists {
+			places.Put(value, path...)
+		}
+	}
+	return places
+}
 
 // Facts returns those with which a deployment repeats the saved release in its own namespace. given has the user's
 // present values, and current those of the release that is replaced, if there is one.
@@ -45,13 +63,13 @@ func (b *Backup) Facts(given projectchart.Overrides, current *projectchart.Value
 	if err != nil {
 		return Facts{}, err
 	}
-	isOfPlace := func(name string) bool {
-		section, _, _ := strings.Cut(name, ".")
-		return slices.Contains(placeValues, section)
+	// What a deployment has chosen in the former cluster is chosen again.
+	if ingress, exists := tree["ingress"].(map[string]any); exists {
+		maps.DeleteFunc(ingress, func(name string, _ any) bool {
+			return name != "annotations" && !slices.Contains(stored.Overrides, "ingress."+name)
+		})
 	}
-	places := given.Tree()
-	maps.DeleteFunc(places, func(section string, _ any) bool { return !isOfPlace(section) })
-	if stored, err = projectchart.Read(loader.MergeMaps(tree, places)); err != nil {
+	if stored, err = projectchart.Read(loader.MergeMaps(tree, placesIn(given.Tree()))); err != nil {
 		return Facts{}, err
 	}
 	stored.Overrides = union(stored.Overrides, slices.DeleteFunc(given.Names(), func(name string) bool { return !isOfPlace(name) }))
@@ -169,13 +187,21 @@ func (p *planner) checkMovable(old *resource.Component) {
 		p.refuse(`the encrypted workflows in %s are bound to the namespace %s: restore into a namespace of that name, or copy them with "dapr state export" and "import"`,
 			old.Name(), p.Restore.Namespace)
 	}
-	for _, object := range p.Restore.Values.Resources {
+	for _, config := range p.Restore.signingConfigurations() {
+		p.refuse("the Configuration %s signs workflow histories for the namespace %s, and signatures cannot move: restore into a namespace of that name",
+			config, p.Restore.Namespace)
+	}
+}
+
+// signingConfigurations returns the names of those with which the saved release signs workflow histories.
+func (b *Backup) signingConfigurations() (names []string) {
+	for _, object := range b.Values.Resources {
 		var config resource.Configuration
 		if object["kind"] == resource.KindConfiguration && projectchart.Convert(object, &config) == nil && config.FeatureEnabled("WorkflowHistorySigning") {
-			p.refuse("the Configuration %s signs workflow histories for the namespace %s, and signatures cannot move: restore into a namespace of that name",
-				config.Name(), p.Restore.Namespace)
+			names = append(names, config.Name())
 		}
 	}
+	return names
 }
 
 // plainTable matches a name that PostgreSQL takes as it is, and that the dump has without quotes.
@@ -277,6 +303,10 @@ func (p *planner) checkRestoreCanRun() {
 	}
 	if p.Restore.AllowsMissing {
 		return
+	}
+	if p.Cluster.LacksControlPlane && len(p.Restore.signingConfigurations()) > 0 {
+		p.refuse(`the backup has signed workflow histories, which a control plane with a new certificate authority refuses: ` +
+			`first run "dapr init -k --from-backup FILE" with the file of "dapr backup -k", or give up those workflows with --allow-missing`)
 	}
 	for _, s := range p.Restore.Values.Backup.Secrets {
 		fix := `first run "dapr deploy --upload-secrets --no-start"`

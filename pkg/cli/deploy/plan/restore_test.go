@@ -152,6 +152,42 @@ func TestARestoreNeedsTheEncryptionKeyOfItsBackup(t *testing.T) {
 	assert.ErrorContains(t, err, "the backup is encrypted with the secret stripe in secrets, which has another value here")
 }
 
+func TestARestoreNeedsTheAuthorityOfSignedHistories(t *testing.T) {
+	facts := restoring(t, version{}.backup(t))
+	facts.Cluster.LacksControlPlane = true
+	mustPlan(t, facts)
+
+	facts.Restore.Values.Resources = append(facts.Restore.Values.Resources, projectchart.Object{
+		"apiVersion": "dapr.io/v1alpha1", "kind": "Configuration", "metadata": map[string]any{"name": "signs"},
+		"spec": map[string]any{"features": []any{map[string]any{"name": "WorkflowHistorySigning", "enabled": true}}},
+	})
+	_, err := plan.Of(t.Context(), facts)
+	require.ErrorContains(t, err, "dapr init -k --from-backup")
+
+	facts.Cluster.LacksControlPlane = false
+	mustPlan(t, facts)
+}
+
+func TestARestoreFitsTheClusterOfToday(t *testing.T) {
+	b := version{set: "defaults.pod.nodeSelector.pool=old apps.orders.port=8080"}.backup(t)
+	orders := b.Values.Apps["orders"]
+	orders.Host = "shop.example.com"
+	b.Values.Apps["orders"] = orders
+	b.Values.Ingress = projectchart.Ingress{Class: "traefik", Issuer: "acme", IssuerKind: "ClusterIssuer"}
+	restored := func(set ...string) *plan.Plan {
+		facts := restoring(t, b, set...)
+		facts.Cluster.Entrances.Classes.Items = []plan.IngressClass{{Name: "nginx", IsDefault: true}, {Name: "alb"}}
+		facts.Cluster.Entrances.Issuers.Items = []plan.Issuer{{Kind: "Issuer", Name: "own"}}
+		return mustPlan(t, facts)
+	}
+	assert.Equal(t, projectchart.Ingress{Class: "nginx", Issuer: "own", IssuerKind: "Issuer", Annotations: projectchart.Texts{}}, restored().Values.Ingress)
+	assert.Contains(t, restored().Manifest, "pool: old")
+
+	given := restored("ingress.class=alb", "defaults.pod.nodeSelector.pool=new")
+	assert.Equal(t, "alb", given.Values.Ingress.Class)
+	assert.Contains(t, given.Manifest, "pool: new")
+}
+
 func TestARestoreMovesToTheUsersOwnServers(t *testing.T) {
 	target := mustPlan(t, restoring(t, version{}.backup(t), "postgres.connectionSecret=managed", "redis.host=cache:6379")).Target
 	require.Len(t, target.Tables, 1)
