@@ -343,6 +343,9 @@ func (c *Client) History(_ context.Context, name string) ([]*Release, error) {
 	return all, nil
 }
 
+// Abandoned is the Description that Abandon gives a revision. Unlike its Status, it stays after the next upgrade.
+const Abandoned = "abandoned"
+
 // Abandon implements Runner.
 func (c *Client) Abandon(_ context.Context, name string) error {
 	newest, err := c.config.Releases.Last(name)
@@ -353,7 +356,7 @@ func (c *Client) Abandon(_ context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	last.SetStatus(common.StatusFailed, "abandoned")
+	last.SetStatus(common.StatusFailed, Abandoned)
 	if err := c.config.Releases.Update(last); err != nil {
 		return fmt.Errorf("mark the release as failed: %w", err)
 	}

@@ -77,7 +77,7 @@ func (l *lock) resultOf(r revision) Result {
 	isFromBefore := r.values.Provenance.Since == 0 && r.Status == helm.Superseded
 	wasReady := r.Revision == l.readyRevision || slices.Contains(l.healthy, r.Revision) || isFromBefore
 	switch {
-	case r.Status == helm.Failed:
+	case r.Status == helm.Failed, r.Description == helm.Abandoned:
 		return Failed
 	case !wasReady:
 		return Unverified
