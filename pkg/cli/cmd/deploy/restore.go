@@ -33,9 +33,10 @@ jobs, events and databases, and start them. The namespace and the cluster may be
 command checks the whole backup, and asks, before it changes anything. Work that was open
 at the backup can run a second time.
 
-The values postgres, redis and backup are those that the environment has today, so a restore
-can move the data to your own servers. Another environment than the backup's gets its
-images and its data, and keeps its own values, resources and secrets.
+The values postgres, redis, backup, ingress and defaults.pod are those that the environment
+has today, so a restore can move the data to your own servers. --set and --values change any
+value. Another environment than the backup's gets its images and its data, and keeps its own
+values, resources and secrets.
 
 After a failure or an interruption, run the command again. Until then, no app starts.
 
@@ -46,6 +47,7 @@ After a failure or an interruption, run the command again. Until then, no app st
   dapr restore -e production --backup latest
 
   # Restore into a new cluster
+  dapr init -k --context spare --from-backup cluster.backup
   dapr restore -e production -f shop.backup --new-cluster --context spare`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -77,7 +79,7 @@ After a failure or an interruption, run the command again. Until then, no app st
 	flags.BoolVar(&opts.flags.ResetValues, "reset-values", false, "Let the values that only the last deployment was given return to their defaults")
 	flags.BoolVar(&opts.storeLogins, "store-login", true, "Offer to store your login to a private registry in the cluster, for the nodes")
 	flags.BoolVar(&opts.flags.NoStart, "no-start", false, "Leave the apps stopped")
-	flags.BoolVar(&opts.waivers.AllowMissing, "allow-missing", false, "Start the apps although a secret, a workflow, an activity or a component is missing")
+	flags.BoolVar(&opts.waivers.AllowMissing, "allow-missing", false, "Start the apps although a secret, a root certificate, a workflow, an activity or a component is missing")
 	for _, name := range []string{"input-file", "backup", "values", "set", "reset-values", "no-start", "allow-missing"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}

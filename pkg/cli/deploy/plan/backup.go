@@ -67,6 +67,10 @@ func (p *planner) planBackups() {
 	if p.Cluster == nil {
 		return
 	}
+	backup.Roots = nil
+	if len(signingConfigurations(p.Values)) > 0 {
+		backup.Roots = p.Cluster.Roots
+	}
 	backup.Secrets = nil
 	all, _ := p.SecretNames(p.Values) // planSecrets reports a damaged file.
 	for _, s := range all {

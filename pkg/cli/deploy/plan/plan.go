@@ -74,6 +74,8 @@ type Cluster struct {
 	LacksControlPlane, LacksScheduler bool
 	// HasOldControlPlane says that the injector was asked for the Runtime, and has named none.
 	HasOldControlPlane bool
+	// Roots has the fingerprints of the root certificates that new sidecars trust, once the injector was asked.
+	Roots []string
 	// NoVolumes says for a StorageClass why its claims get no volume. The default class is "".
 	NoVolumes map[string]string
 	// NoGrowth says for a bundled server why its claim cannot get the size of its Growth.

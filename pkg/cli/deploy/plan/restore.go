@@ -14,7 +14,6 @@ import (
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/mapping"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/projectchart"
 	"github.com/hyperdapr/dapr/pkg/protocol/backupapi"
@@ -40,18 +39,6 @@ func isOfPlace(name string) bool {
 	return slices.ContainsFunc(placeValues, func(place string) bool { return strings.HasPrefix(name+".", place+".") })
 }
 
-// placesIn returns the part of some values that placeValues names.
-func placesIn(given helm.Values) helm.Values {
-	places := helm.Values{}
-	for _, place := range placeValues {
-		path := strings.Split(place, ".")
-		if value, exists := given.Lookup(path...); exists {
-			places.Put(value, path...)
-		}
-	}
-	return places
-}
-
 // Facts returns those with which a deployment repeats the saved release in its own namespace. given has the user's
 // present values, and current those of the release that is replaced, if there is one.
 func (b *Backup) Facts(given projectchart.Overrides, current *projectchart.Values) (Facts, error) {
@@ -69,10 +56,11 @@ func (b *Backup) Facts(given projectchart.Overrides, current *projectchart.Value
 			return name != "annotations" && !slices.Contains(stored.Overrides, "ingress."+name)
 		})
 	}
-	if stored, err = projectchart.Read(loader.MergeMaps(tree, placesIn(given.Tree()))); err != nil {
+	present, names := given.OfCommandAnd(isOfPlace)
+	if stored, err = projectchart.Read(loader.MergeMaps(tree, present)); err != nil {
 		return Facts{}, err
 	}
-	stored.Overrides = union(stored.Overrides, slices.DeleteFunc(given.Names(), func(name string) bool { return !isOfPlace(name) }))
+	stored.Overrides = union(stored.Overrides, names)
 	var warnings []string
 	if store := stored.Backup.Store; store != "" && !b.hasComponent(store) {
 		stored.Backup.Store = b.Values.Backup.Store
@@ -187,15 +175,15 @@ func (p *planner) checkMovable(old *resource.Component) {
 		p.refuse(`the encrypted workflows in %s are bound to the namespace %s: restore into a namespace of that name, or copy them with "dapr state export" and "import"`,
 			old.Name(), p.Restore.Namespace)
 	}
-	for _, config := range p.Restore.signingConfigurations() {
+	for _, config := range signingConfigurations(p.Restore.Values) {
 		p.refuse("the Configuration %s signs workflow histories for the namespace %s, and signatures cannot move: restore into a namespace of that name",
 			config, p.Restore.Namespace)
 	}
 }
 
-// signingConfigurations returns the names of those with which the saved release signs workflow histories.
-func (b *Backup) signingConfigurations() (names []string) {
-	for _, object := range b.Values.Resources {
+// signingConfigurations returns the names of those with which a release signs workflow histories.
+func signingConfigurations(values projectchart.Values) (names []string) {
+	for _, object := range values.Resources {
 		var config resource.Configuration
 		if object["kind"] == resource.KindConfiguration && projectchart.Convert(object, &config) == nil && config.FeatureEnabled("WorkflowHistorySigning") {
 			names = append(names, config.Name())
@@ -304,9 +292,10 @@ func (p *planner) checkRestoreCanRun() {
 	if p.Restore.AllowsMissing {
 		return
 	}
-	if p.Cluster.LacksControlPlane && len(p.Restore.signingConfigurations()) > 0 {
-		p.refuse(`the backup has signed workflow histories, which a control plane with a new certificate authority refuses: ` +
-			`first run "dapr init -k --from-backup FILE" with the file of "dapr backup -k", or give up those workflows with --allow-missing`)
+	if len(signingConfigurations(p.Restore.Values)) > 0 && p.lacksSavedRoots() {
+		p.refuse(`the workflow histories in the backup are signed under a certificate authority that this cluster lacks: ` +
+			`install the control plane with "dapr init -k --from-backup FILE" from the file of "dapr backup -k". ` +
+			`With --allow-missing, the restore runs, but the workflows that this authority has signed cannot go on`)
 	}
 	for _, s := range p.Restore.Values.Backup.Secrets {
 		fix := `first run "dapr deploy --upload-secrets --no-start"`
@@ -321,4 +310,13 @@ func (p *planner) checkRestoreCanRun() {
 			p.refuse("the backup is encrypted with the secret %s, which has another value here, so the apps could not read their data: find the former value, and %s", s, fix)
 		}
 	}
+}
+
+// lacksSavedRoots reports whether the cluster is known to trust no root certificate of the saved release.
+func (p *planner) lacksSavedRoots() bool {
+	saved, present := p.Restore.Values.Backup.Roots, p.Cluster.Roots
+	if len(saved) == 0 || len(present) == 0 {
+		return p.Cluster.LacksControlPlane
+	}
+	return !slices.ContainsFunc(saved, func(root string) bool { return slices.Contains(present, root) })
 }

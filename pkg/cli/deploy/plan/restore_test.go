@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
@@ -67,7 +68,7 @@ func restoring(t *testing.T, b *plan.Backup, set ...string) plan.Facts {
 func TestARestoreRepeatsTheSavedRelease(t *testing.T) {
 	const set = "apps.orders.replicas=3 defaults.securityContext.seccompProfile=null"
 	b := version{set: set}.backup(t)
-	facts := restoring(t, b, "apps.orders.replicas=5")
+	facts := restoring(t, b)
 	loading := mustPlan(t, facts)
 	assert.True(t, loading.Values.Backup.Restoring)
 	assert.Empty(t, loading.Target.Tables)
@@ -87,6 +88,18 @@ func TestARestoreRepeatsTheSavedRelease(t *testing.T) {
 	next.Project.Values.Environment = "production"
 	_, err = plan.Of(t.Context(), next)
 	assert.ErrorContains(t, err, "a restore has not finished")
+}
+
+func TestARestoreTakesValuesFromTheCommandButNotFromTheEnvironment(t *testing.T) {
+	b := version{set: "apps.orders.replicas=3 apps.billing.replicas=3"}.backup(t)
+	var file yaml.Node
+	require.NoError(t, yaml.Unmarshal([]byte("apps: {orders: {replicas: 4}, billing: {replicas: 4}}"), &file))
+	given, err := projectchart.ReadOverrides([]projectchart.Document{{Node: file.Content[0], OfEnvironment: true}}, []string{"apps.orders.replicas=5"})
+	require.NoError(t, err)
+	facts, err := b.Facts(given, nil)
+	require.NoError(t, err)
+	assert.Equal(t, 5, *facts.Overrides.Given.App("orders").Replicas)
+	assert.Equal(t, 3, *facts.Overrides.Given.App("billing").Replicas)
 }
 
 func TestABackupFromBeforeTheObjectStoreIsRestored(t *testing.T) {
@@ -165,7 +178,14 @@ func TestARestoreNeedsTheAuthorityOfSignedHistories(t *testing.T) {
 	require.ErrorContains(t, err, "dapr init -k --from-backup")
 
 	facts.Cluster.LacksControlPlane = false
-	mustPlan(t, facts)
+	facts.Restore.Values.Backup.Roots = []string{"first", "second"}
+	facts.Cluster.Roots = []string{"another"}
+	_, err = plan.Of(t.Context(), facts)
+	require.ErrorContains(t, err, "dapr init -k --from-backup")
+
+	facts.Cluster.Roots = []string{"second", "third"}
+	facts.Project.Values.Resources = facts.Restore.Values.Resources
+	assert.Equal(t, facts.Cluster.Roots, mustPlan(t, facts).Values.Backup.Roots)
 }
 
 func TestARestoreFitsTheClusterOfToday(t *testing.T) {

@@ -17,6 +17,8 @@ type Backup struct {
 
 	// Secrets names those that the cluster has for the revision. A backup lacks their values, so a restore asks for them.
 	Secrets []SecretKey `json:"secrets,omitempty" generated:"remove it"`
+	// Roots has the fingerprints of the cluster's root certificates, if the release signs workflow histories. A restore needs one of them.
+	Roots []string `json:"roots,omitempty" generated:"remove it"`
 	// Restoring says that the data may be incomplete. No app's pod starts, and the backup's pod can reach the user's own servers.
 	Restoring bool `json:"restoring,omitempty" generated:"remove it"`
 	// BindsClaim adds a Job that makes the cluster provide the volume, for programs that wait for each claim.

@@ -22,6 +22,8 @@ type Overrides struct {
 	tree Object
 	// ofEnvironment has the sorted names of those in the file of the environment.
 	ofEnvironment []string
+	// ofCommand has the names of those from --values and --set.
+	ofCommand []string
 	// storedNames replaces the names of the tree, because a revision does not keep the values under components.
 	storedNames []string
 }
@@ -44,15 +46,21 @@ func ReadOverrides(documents []Document, set []string) (o Overrides, err error) 
 		values := d.root(document.Node)
 		if document.OfEnvironment {
 			o.ofEnvironment = Overrides{tree: values}.Names()
+		} else {
+			o.ofCommand = append(o.ofCommand, Overrides{tree: values}.Names()...)
 		}
 		tree = loader.MergeMaps(tree, values)
 	}
 	// An expression can change one item of a file's list, so it goes into the same tree, which is then checked again.
+	alone := Object{}
 	for _, expression := range set {
-		if err := strvals.ParseIntoFile(expression, tree, textOrNull); err != nil {
-			return o, fmt.Errorf("--set: %q is not name=value: %w", expression, err)
+		for _, into := range []Object{tree, alone} {
+			if err := strvals.ParseIntoFile(expression, into, textOrNull); err != nil {
+				return o, fmt.Errorf("--set: %q is not name=value: %w", expression, err)
+			}
 		}
 	}
+	o.ofCommand = append(o.ofCommand, Overrides{tree: alone}.Names()...)
 	d.file = ""
 	o.tree = d.root(nodeOf(tree))
 	if len(d.problems) > 0 {
@@ -94,6 +102,20 @@ func nodeOf(value any) *yaml.Node {
 
 // Tree returns a copy of the values as Helm takes them.
 func (o Overrides) Tree() helm.Values { return helm.Values(o.tree).Clone() }
+
+// OfCommandAnd returns the values from --values and --set, and those others whose names match.
+func (o Overrides) OfCommandAnd(matches func(name string) bool) (tree helm.Values, names []string) {
+	tree = helm.Values{}
+	all := o.Tree()
+	for _, path := range leaves(o.tree) {
+		if name := strings.Join(path, "."); slices.Contains(o.ofCommand, name) || matches(name) {
+			value, _ := all.Lookup(path...)
+			tree.Put(value, path...)
+			names = append(names, name)
+		}
+	}
+	return tree, names
+}
 
 // Names returns the sorted names of the values, such as apps.orders.service.
 func (o Overrides) Names() (names []string) {

@@ -3,10 +3,14 @@ package release
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/pem"
+	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cluster/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/cluster/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/deploy/plan"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/image/imagetag"
@@ -23,6 +27,15 @@ func PublicRuntime() inject.Runtime {
 func (d *Deployment) noteRuntime(admitted *corev1.Pod) {
 	d.Facts.Runtime = inject.RuntimeOf(admitted)
 	d.Facts.Cluster.HasOldControlPlane = d.Facts.Runtime.Image == ""
+	d.Facts.Cluster.Roots = fingerprints(kubernetes.SidecarAnchors(admitted))
+}
+
+// fingerprints returns the SHA-256 of each certificate in PEM.
+func fingerprints(certificates []byte) (all []string) {
+	for block, rest := pem.Decode(certificates); block != nil; block, rest = pem.Decode(rest) {
+		all = append(all, fmt.Sprintf("%x", sha256.Sum256(block.Bytes)))
+	}
+	return all
 }
 
 // findRuntime asks the injector for a dry run. Before the first deployment, the namespace may not exist, and the changes

@@ -108,8 +108,9 @@ backup:
   size: 16Gi
   storageClass: ""
   resources: {requests: {cpu: 100m, memory: 128Mi}}
-  # "dapr deploy" and "dapr restore" set these three.
+  # "dapr deploy" and "dapr restore" set these four.
   secrets: []
+  roots: []
   restoring: false
   bindsClaim: false
 
