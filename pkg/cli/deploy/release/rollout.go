@@ -148,7 +148,7 @@ func (d *Deployment) rollBack(ctx context.Context, l *lock) error {
 		err = d.await(ctx)
 	}
 	if err != nil {
-		return printable.KeepLines(fmt.Errorf("so has its rollback: %w", err))
+		return printable.KeepLines(fmt.Errorf("so has its rollback, which \"%s\" tries again: %w", d.rollbackCommand(), err))
 	}
 	return l.noteReady(ctx, history[len(history)-1].Revision+1)
 }
