@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/signals"
 )
 
 // This file runs the sidecar on one of Go's processors while that is enough. With several, each goroutine that becomes
@@ -41,7 +43,7 @@ func governProcessors(ctx context.Context, env LookupEnv) (g *processorGovernor,
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		watchLoad(ctx, loadInterval, g.observe)
+		signals.WatchLoad(ctx, loadInterval, g.observe)
 		g.hold() // for the rest of the process's life
 	})
 	return g, func() {

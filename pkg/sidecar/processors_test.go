@@ -26,6 +26,7 @@ func withGovernor(t *testing.T, f func(t *testing.T, g *processorGovernor, switc
 
 func TestHighLoadGetsAllProcessorsUntilItHasCalmed(t *testing.T) {
 	withGovernor(t, func(t *testing.T, g *processorGovernor, switches *[]string) {
+		t.Helper()
 		g.observe(highLoad)
 		assert.Equal(t, []string{"one", "all"}, *switches)
 		for range 3 {
@@ -42,6 +43,7 @@ func TestHighLoadGetsAllProcessorsUntilItHasCalmed(t *testing.T) {
 
 func TestOpeningDriversSeeAllProcessors(t *testing.T) {
 	withGovernor(t, func(t *testing.T, g *processorGovernor, switches *[]string) {
+		t.Helper()
 		first := g.hold()
 		assert.Equal(t, []string{"one", "all"}, *switches)
 		second := g.hold()

@@ -19,6 +19,7 @@ var listedInstances = flag.Int("listed", 20_000, "the number of instances in the
 // together, on SQLite. The formats take turns, and must give the same IDs in the same order.
 func BenchmarkListIDs(b *testing.B) {
 	forEachBuild(b, "SQLite", func(ctx context.Context, b *testing.B, run *bench) {
+		b.Helper()
 		h, err := run.workflowHost(ctx, "list", sqliteStore)
 		require.NoError(b, err)
 		_, err = h.multiply(ctx, *listedInstances)

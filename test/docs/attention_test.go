@@ -299,7 +299,10 @@ func (c *checkout) doctor() []entry {
 	out, _ := c.command("dapr doctor --no-wait -o json").Output() // another check may have found the mistake too
 	var report struct{ Findings []entry }
 	require.NoError(c.t, json.Unmarshal(out, &report), "%s", out)
-	return slices.DeleteFunc(report.Findings, func(e entry) bool { return e.Check != "attention" || !slices.Contains([]string{"warning", "error"}, e.Level) })
+	return slices.DeleteFunc(report.Findings, func(e entry) bool {
+		isProblem := e.Level == "warning" || e.Level == "error"
+		return e.Check != "attention" || !isProblem
+	})
 }
 
 // mcp returns the response of the tool "attention".

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/helpers/road"
+	"github.com/hyperdapr/dapr/test/helpers/roadtest"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
@@ -28,7 +28,7 @@ func TestTheFilesOfTheRoadFitANewProject(t *testing.T) {
 		require.NoError(t, err, "%s\n%s", command, out)
 		return string(out)
 	}
-	steps := road.Steps(t, root)
+	steps := roadtest.Steps(t, root)
 	run(steps[0].Command)
 	for _, s := range steps {
 		if s.File != "" {
@@ -40,7 +40,7 @@ func TestTheFilesOfTheRoadFitANewProject(t *testing.T) {
 }
 
 func TestTheRoadShowsTheWholeProductionSample(t *testing.T) {
-	for _, s := range road.Steps(t, root) {
+	for _, s := range roadtest.Steps(t, root) {
 		name, err := filepath.Rel("environments/production", s.File)
 		if err != nil || !filepath.IsLocal(name) || s.IsDiff {
 			continue

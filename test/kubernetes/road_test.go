@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/test/helpers/dockerengine"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
-	"github.com/hyperdapr/dapr/test/helpers/road"
+	"github.com/hyperdapr/dapr/test/helpers/roadtest"
 )
 
 const (
@@ -50,7 +50,7 @@ type reader struct {
 
 // output is what the command of a step has printed.
 type output struct {
-	road.Step
+	roadtest.Step
 
 	text string
 }
@@ -72,7 +72,7 @@ func TestRoad(t *testing.T) {
 	defer c.removeProjects(t, roadStaging, roadProduction)
 
 	var steps []step
-	for _, s := range road.Steps(t, "../..") {
+	for _, s := range roadtest.Steps(t, "../..") {
 		steps = append(steps, step{name: s.Command + s.File, do: func(t *testing.T, _ cluster) { r.follow(t, s) }, optional: onlyReads(s)})
 		if strings.Contains(s.Command, "--production") {
 			steps = append(steps, step{name: "the doctor misses only further nodes", do: r.isFitForProduction, optional: true})
@@ -87,7 +87,7 @@ func TestRoad(t *testing.T) {
 }
 
 // onlyReads reports whether the later steps can succeed although this one has failed.
-func onlyReads(s road.Step) bool {
+func onlyReads(s roadtest.Step) bool {
 	return slices.ContainsFunc([]string{"doctor", "logs", "status", "workflow explain"}, func(name string) bool {
 		return strings.HasPrefix(s.Command, "dapr "+name)
 	})
@@ -107,7 +107,7 @@ func (c cluster) removeManagedServers(t *testing.T) {
 	c.kubectl(t, "delete", "-f", "testdata/move/postgres.yaml", "-f", sample("redis"))
 }
 
-func (r *reader) follow(t *testing.T, s road.Step) {
+func (r *reader) follow(t *testing.T, s roadtest.Step) {
 	if s.File != "" {
 		s.Text = r.own.Replace(s.Text)
 		s.Edit(t, r.workDir)

@@ -9,7 +9,10 @@ import (
 )
 
 // InstanceTag and TaskTag mark the spans of workflows and their activities.
-const InstanceTag, TaskTag = "durabletask.task.instance_id", "durabletask.task.task_id"
+const (
+	InstanceTag = "durabletask.task.instance_id"
+	TaskTag     = "durabletask.task.task_id"
+)
 
 // FailedCallee returns the span in which an app has failed a call by an activity's last failed attempt, or nil. If there are
 // several, it returns the last to begin: that is the end of a chain of calls, and not a failure that the activity has survived.

@@ -1,4 +1,4 @@
-package sidecar
+package signals
 
 import (
 	"context"
@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchLoad calls observe whenever the process has spent another interval of CPU time in user mode, until ctx ends.
+// WatchLoad calls observe whenever the process has spent another interval of CPU time in user mode, until ctx ends.
 // The load is the number of cores that it has used since the last call, with the kernel's time. The timer counts CPU
 // time, so it never wakes an idle process. Child processes do not inherit it.
-func watchLoad(ctx context.Context, interval time.Duration, observe func(load float64)) {
+func WatchLoad(ctx context.Context, interval time.Duration, observe func(load float64)) {
 	expired := make(chan os.Signal, 1)
 	signal.Notify(expired, unix.SIGVTALRM)
 	defer signal.Stop(expired)

@@ -1,5 +1,5 @@
-// Package road reads the steps of the guides Deploy and Production, which a reader follows in one project.
-package road
+// Package roadtest reads the steps of the guides Deploy and Production, which a reader follows in one project.
+package roadtest
 
 import (
 	"os"
